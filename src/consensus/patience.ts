@@ -38,7 +38,10 @@ export function patienceMs(
   now: MonotonicMs,
 ): number {
   const peer = peers.get(source);
-  if (peer === undefined || now - peer.pace.neededAt > memoryMs) return atLeastMs;
-  const isThere = now - peer.confirmedAt < linkTimeoutMs(timings);
-  return isThere ? Math.min(memoryMs, Math.max(atLeastMs, 2 * peer.pace.neededMs)) : atLeastMs;
+  if (peer === undefined || now - peer.confirmedAt >= linkTimeoutMs(timings)) return atLeastMs;
+  const neededMs = now - peer.pace.neededAt > memoryMs ? 0 : peer.pace.neededMs;
+  // No answer comes sooner than a round trip. A follower whose log has diverged is first sent
+  // refusals, not entries: if it left before they came, it would never learn any source's pace.
+  const expectedMs = Math.max(neededMs, peer.roundTripMs);
+  return Math.max(atLeastMs, Math.min(memoryMs, 2 * expectedMs));
 }

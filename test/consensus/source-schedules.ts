@@ -29,7 +29,7 @@ class Follower {
   }
 
   /** n1 leads, and its log reaches up to there; n2 follows it. */
-  answer(from: 'n1' | 'n2', nowMs: number, lastIndex = 1): void {
+  answer(from: 'n1' | 'n2', nowMs: number, lastIndex = 1, roundTripMs = 0): void {
     this.#sequence += 1;
     const seen = { term: 1 as Term, round: this.#sequence };
     const common = { term: 1, leader: nodeId('n1'), seen, sequence: this.#sequence } as const;
@@ -37,7 +37,8 @@ class Follower {
       from === 'n1'
         ? fact('n1', { ...common, role: 'leader', last: at(1, lastIndex) })
         : fact('n2', { ...common, source: nodeId('n1'), depth: 1, last: at(1, 1) });
-    const body = { type: 'heartbeatReply', probeMs: nowMs, staleMs: undefined, upTo: at(0, 0) };
+    const probeMs = nowMs - roundTripMs;
+    const body = { type: 'heartbeatReply', probeMs, staleMs: undefined, upTo: at(0, 0) };
     receive(this.server, nowMs, body as never, known);
   }
 
@@ -177,6 +178,19 @@ export const sourceSchedules: readonly Demand[] = [
       follower.answer('n2', 20 + heartbeatIntervalMs);
       const isPatient = follower.pullsFrom('n2');
       follower.answer('n1', 21 + heartbeatIntervalMs, 5);
+      return isPatient && follower.pullsFrom('n1');
+    },
+  },
+  {
+    title: 'a source that is farther away than a heartbeat is given two round trips to answer',
+    holds: () => {
+      const follower = new Follower();
+      const roundTripMs = 1.2 * heartbeatIntervalMs;
+      follower.answer('n2', roundTripMs, 1, roundTripMs);
+      follower.answer('n1', roundTripMs, 5);
+      follower.answer('n1', 3 * roundTripMs, 5);
+      const isPatient = follower.pullsFrom('n2');
+      follower.answer('n1', 3 * roundTripMs + 1, 5);
       return isPatient && follower.pullsFrom('n1');
     },
   },

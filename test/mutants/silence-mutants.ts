@@ -78,7 +78,11 @@ export const silenceMutants: readonly Mutant[] = [
   ),
   mutant(
     'a source on a slow line is left before it has brought anything, each time anew',
-    inFile('consensus/patience.ts', '2 * peer.pace.neededMs', '0 * peer.pace.neededMs'),
+    inFile('consensus/patience.ts', 'Math.max(neededMs, ', 'Math.max(0 * neededMs, '),
+  ),
+  mutant(
+    'a distant source is left before its first answer can have come',
+    inFile('consensus/patience.ts', 'peer.roundTripMs', '0'),
   ),
   mutant(
     'a leader gives up while the others wait for a snapshot',

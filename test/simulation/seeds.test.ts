@@ -43,6 +43,7 @@ const onceFailed = [
   2347, // a newcomer with an older program was taken to know what the founders knew
   2236, // a newer command was on its way while a newcomer with an older program was let in
   2955, // a follower went round among its sources, and waited for none of them long enough
+  6691, // as above: its log had diverged, and every round trip was longer than a heartbeat
   3288, // four of seven, linked as a chain and all needed, took their support from each other for ever
   1064, // patient workers used up their leases, and a job came to rest too late
   510_934, // clients got past the door with commands that the cluster did not know yet
