@@ -32,11 +32,13 @@ export function appendOwn(
 ): void {
   const { leadership, log, term } = replica;
   assert(replica.role === 'leader' && leadership !== undefined, 'only a leader makes entries');
-  const entries = contents.map((content, place) => ({
-    ...content,
+  // Not `{ ...content, index }`: V8 would give every entry of the log a hidden class of its own.
+  const entries = contents.map(({ kind, payload }, place) => ({
     index: (log.lastIndex + 1 + place) as LogIndex,
     term,
     wallMs: stamp,
+    kind,
+    payload,
   }));
   append(replica, turn, entries);
 

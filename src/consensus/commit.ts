@@ -29,6 +29,7 @@ export function provenIndex(replica: Replica, voter: Member): number {
 /** Commits the highest entry of our term that a quorum of voters holds durably, if it is new. */
 export function advanceCommit(replica: Replica, turn: Turn): void {
   assert(replica.role === 'leader', 'only a leader decides what is committed');
+  if (replica.commit.index === replica.log.lastIndex) return;
   const index = reachedByQuorum(replica.config, voter => provenIndex(replica, voter));
   if (index <= replica.commit.index) return;
   // A leader before us may still answer reads alone: until then, nothing new may be true.

@@ -14,11 +14,11 @@ export function withOwnBytes(entries: readonly Entry[]): readonly Entry[] {
   if (areWellUsed(entries)) return entries;
   const packed = new Uint8Array(entries.reduce((sum, { payload }) => sum + payload.length, 0));
   let offset = 0;
-  return entries.map(entry => {
+  return entries.map(({ index, term, wallMs, kind, payload }) => {
     const begin = offset;
-    packed.set(entry.payload, begin);
-    offset += entry.payload.length;
-    return { ...entry, payload: packed.subarray(begin, offset) };
+    packed.set(payload, begin);
+    offset += payload.length;
+    return { index, term, wallMs, kind, payload: packed.subarray(begin, offset) };
   });
 }
 

@@ -41,24 +41,21 @@ const termMax = ({ term }: Replica): number => Math.min(countMax, term + leapMax
 /** False for what is no number at all. */
 const isWithin = (value: number, limit: number): boolean => value >= 0 && value <= limit;
 
-/** The first of the numbers that lies beyond its limit, or is none. */
-function beyond(limit: number, numbers: Readonly<Record<string, number>>): Claimed | undefined {
-  for (const [what, value] of Object.entries(numbers)) {
-    if (!isWithin(value, limit)) return { what, value };
-  }
-  return undefined;
-}
+/* Every number of every message passes here: nothing is built for one that is sound. */
+
+const beyond = (limit: number, what: string, value: number): Claimed | undefined =>
+  isWithin(value, limit) ? undefined : { what, value };
 
 const tooLarge = (what: string, value: number): Claimed | undefined =>
-  isWithin(value, countMax) ? undefined : { what, value };
+  beyond(countMax, what, value);
 
 function implausibleEnvelope(replica: Replica, envelope: Envelope): Claimed | undefined {
   const { config, facts, term, digest } = envelope;
-  let found = beyond(termMax(replica), { term });
+  let found = beyond(termMax(replica), 'term', term);
   if (config !== undefined) {
     const { id } = config;
-    found ??= beyond(termMax(replica), { 'config.term': id.term });
-    found ??= beyond((replica.config?.id.version ?? 0) + leapMax, { 'config.version': id.version });
+    found ??= beyond(termMax(replica), 'config.term', id.term);
+    found ??= beyond((replica.config?.id.version ?? 0) + leapMax, 'config.version', id.version);
   }
   for (const { fact, ageMs } of facts) {
     found ??= tooLarge('ageMs', ageMs) ?? implausibleFact(replica, fact);
@@ -69,68 +66,47 @@ function implausibleEnvelope(replica: Replica, envelope: Envelope): Claimed | un
   return found;
 }
 
-type Limit = 'term' | 'incarnation' | 'lease' | 'count';
-
-/** Every number of a fact. As a table: all of it is asked of every fact of every message. */
-const factNumbers: readonly {
-  readonly what: string;
-  readonly limit: Limit;
-  readonly of: (fact: Fact) => number;
-}[] = [
-  { what: 'fact.term', limit: 'term', of: ({ term }) => term },
-  { what: 'seen.term', limit: 'term', of: ({ seen }) => seen.term },
-  { what: 'configId.term', limit: 'term', of: ({ configId }) => configId.term },
-  { what: 'last.term', limit: 'term', of: ({ last }) => last.term },
-  { what: 'durable.term', limit: 'term', of: ({ durable }) => durable.term },
-  { what: 'commit.term', limit: 'term', of: ({ commit }) => commit.term },
-  { what: 'incarnation', limit: 'incarnation', of: ({ incarnation }) => incarnation },
-  { what: 'seenLeaseMs', limit: 'lease', of: ({ seenLeaseMs }) => seenLeaseMs },
-  { what: 'olderLeaseMs', limit: 'lease', of: ({ olderLeaseMs }) => olderLeaseMs },
-  { what: 'last.index', limit: 'count', of: ({ last }) => last.index },
-  { what: 'durable.index', limit: 'count', of: ({ durable }) => durable.index },
-  { what: 'commit.index', limit: 'count', of: ({ commit }) => commit.index },
-  { what: 'sequence', limit: 'count', of: ({ sequence }) => sequence },
-  { what: 'round', limit: 'count', of: ({ seen }) => seen.round },
-  { what: 'seenAgeMs', limit: 'count', of: ({ seenAgeMs }) => seenAgeMs },
-  { what: 'applied', limit: 'count', of: ({ applied }) => applied },
-  { what: 'firstIndex', limit: 'count', of: ({ firstIndex }) => firstIndex },
-  { what: 'logGeneration', limit: 'count', of: ({ logGeneration }) => logGeneration },
-  { what: 'commandLevel', limit: 'count', of: ({ commandLevel }) => commandLevel },
-  { what: 'configId.version', limit: 'count', of: ({ configId }) => configId.version },
-  { what: 'depth', limit: 'count', of: ({ depth }) => depth },
-  { what: 'pullerCount', limit: 'count', of: ({ pullerCount }) => pullerCount },
-  { what: 'heartbeatIntervalMs', limit: 'count', of: ({ timing }) => timing.heartbeatIntervalMs },
-  { what: 'electionTimeoutMs', limit: 'count', of: ({ timing }) => timing.electionTimeoutMs },
-  { what: 'leaseMs', limit: 'count', of: ({ timing }) => timing.leaseMs },
-];
-
 function implausibleFact(replica: Replica, fact: Fact): Claimed | undefined {
   const known = replica.facts.get(fact.owner)?.fact.incarnation ?? 0;
-  const limits: Readonly<Record<Limit, number>> = {
-    term: termMax(replica),
-    incarnation: known + leapMax,
-    // What is left of a lease is a difference of two moments, and may be a trifle too long.
-    lease: leaseMaxMs + 1,
-    count: countMax,
-  };
-  for (const { what, limit, of } of factNumbers) {
-    const value = of(fact);
-    if (!isWithin(value, limits[limit])) return { what, value };
-  }
-  return undefined;
+  const termLimit = termMax(replica);
+  // What is left of a lease is a difference of two moments, and may be a trifle too long.
+  const leaseLimitMs = leaseMaxMs + 1;
+  return (
+    beyond(termLimit, 'fact.term', fact.term) ??
+    beyond(termLimit, 'seen.term', fact.seen.term) ??
+    beyond(termLimit, 'configId.term', fact.configId.term) ??
+    implausiblePosition(replica, 'last', fact.last) ??
+    implausiblePosition(replica, 'durable', fact.durable) ??
+    implausiblePosition(replica, 'commit', fact.commit) ??
+    beyond(known + leapMax, 'incarnation', fact.incarnation) ??
+    beyond(leaseLimitMs, 'seenLeaseMs', fact.seenLeaseMs) ??
+    beyond(leaseLimitMs, 'olderLeaseMs', fact.olderLeaseMs) ??
+    implausibleCounts(fact)
+  );
 }
 
-function implausiblePositions(
+const implausibleCounts = (fact: Fact): Claimed | undefined =>
+  tooLarge('sequence', fact.sequence) ??
+  tooLarge('round', fact.seen.round) ??
+  tooLarge('seenAgeMs', fact.seenAgeMs) ??
+  tooLarge('applied', fact.applied) ??
+  tooLarge('firstIndex', fact.firstIndex) ??
+  tooLarge('logGeneration', fact.logGeneration) ??
+  tooLarge('commandLevel', fact.commandLevel) ??
+  tooLarge('configId.version', fact.configId.version) ??
+  tooLarge('depth', fact.depth) ??
+  tooLarge('pullerCount', fact.pullerCount) ??
+  tooLarge('heartbeatIntervalMs', fact.timing.heartbeatIntervalMs) ??
+  tooLarge('electionTimeoutMs', fact.timing.electionTimeoutMs) ??
+  tooLarge('leaseMs', fact.timing.leaseMs);
+
+function implausiblePosition(
   replica: Replica,
-  positions: Readonly<Record<string, Position>>,
+  what: string,
+  { term, index }: Position,
 ): Claimed | undefined {
-  const limit = termMax(replica);
-  for (const [what, { term, index }] of Object.entries(positions)) {
-    // No names for what is well: this is asked of every message.
-    if (!isWithin(term, limit)) return { what: `${what}.term`, value: term };
-    if (!isWithin(index, countMax)) return { what: `${what}.index`, value: index };
-  }
-  return undefined;
+  if (!isWithin(term, termMax(replica))) return { what: `${what}.term`, value: term };
+  return isWithin(index, countMax) ? undefined : { what: `${what}.index`, value: index };
 }
 
 function implausibleBody(
@@ -140,36 +116,37 @@ function implausibleBody(
 ): Claimed | undefined {
   switch (body.type) {
     case 'heartbeat':
-      return beyond(countMax, { probeMs: body.probeMs });
+      return tooLarge('probeMs', body.probeMs);
     case 'heartbeatReply':
       return (
         // The moment of our question. One to come would be the newest horizon for ever.
-        beyond(now, { probeMs: body.probeMs }) ??
-        beyond(countMax, { staleMs: body.staleMs ?? 0 }) ??
-        implausiblePositions(replica, { upTo: body.upTo })
+        beyond(now, 'probeMs', body.probeMs) ??
+        tooLarge('staleMs', body.staleMs ?? 0) ??
+        implausiblePosition(replica, 'upTo', body.upTo)
       );
-    case 'pullEntries': {
-      const { pullId, logGeneration, consumedBytes, windowBytes, prev } = body;
+    case 'pullEntries':
       return (
-        beyond(countMax, { pullId, logGeneration, consumedBytes, windowBytes }) ??
-        implausiblePositions(replica, { prev })
+        tooLarge('pullId', body.pullId) ??
+        tooLarge('logGeneration', body.logGeneration) ??
+        tooLarge('consumedBytes', body.consumedBytes) ??
+        tooLarge('windowBytes', body.windowBytes) ??
+        implausiblePosition(replica, 'prev', body.prev)
       );
-    }
-    case 'pullBatch': {
-      const { pullId, prev, sourceLast } = body;
+    case 'pullBatch':
       return (
-        beyond(countMax, { pullId }) ??
-        implausiblePositions(replica, { prev, sourceLast }) ??
+        tooLarge('pullId', body.pullId) ??
+        implausiblePosition(replica, 'prev', body.prev) ??
+        implausiblePosition(replica, 'sourceLast', body.sourceLast) ??
         implausibleEntries(replica, body.entries)
       );
-    }
-    case 'pullRefused': {
-      const { pullId, logGeneration, prev, sourceLast, hint } = body;
+    case 'pullRefused':
       return (
-        beyond(countMax, { pullId, logGeneration }) ??
-        implausiblePositions(replica, { prev, sourceLast, hint })
+        tooLarge('pullId', body.pullId) ??
+        tooLarge('logGeneration', body.logGeneration) ??
+        implausiblePosition(replica, 'prev', body.prev) ??
+        implausiblePosition(replica, 'sourceLast', body.sourceLast) ??
+        implausiblePosition(replica, 'hint', body.hint)
       );
-    }
     case 'requestVote':
     case 'requestVoteReply':
     case 'updatePosition':
@@ -180,7 +157,6 @@ function implausibleBody(
   }
 }
 
-/** There may be thousands of them: nothing is built for those that are sound. */
 function implausibleEntries(replica: Replica, entries: readonly Entry[]): Claimed | undefined {
   const limit = termMax(replica);
   for (const { term, index, wallMs } of entries) {

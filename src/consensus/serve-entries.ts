@@ -154,8 +154,12 @@ function newsDeadline({ commit, timings }: Replica, { sentCommitIndex, sentAt }:
   return sentAt + timings.heartbeatIntervalMs / 20;
 }
 
-export const nextNewsDeadline = (replica: Replica): number =>
-  Math.min(...[...replica.pullers.values()].map(puller => newsDeadline(replica, puller)));
+export function nextNewsDeadline(replica: Replica): number {
+  let next = Number.POSITIVE_INFINITY;
+  for (const puller of replica.pullers.values())
+    next = Math.min(next, newsDeadline(replica, puller));
+  return next;
+}
 
 /** What it needs next was cut off the log under its stream. */
 function tellTooOld(replica: Replica, turn: Turn, { id, pullId, sent }: Puller): void {

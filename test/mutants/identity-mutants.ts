@@ -48,6 +48,6 @@ export const identityMutants: readonly Mutant[] = [
   ),
   mutant(
     'an answer to a question that is still to come is believed',
-    inFile(plausible, 'beyond(now, { probeMs: body.probeMs })', 'beyond(countMax, { now })'),
+    inFile(plausible, "beyond(now, 'probeMs'", "beyond(countMax, 'probeMs'"),
   ),
 ];

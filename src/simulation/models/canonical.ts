@@ -3,7 +3,10 @@ export const canonical = (value: unknown): string => JSON.stringify(value, sorte
 
 function sorted(_: string, value: unknown): unknown {
   if (typeof value !== 'object' || value === null || Array.isArray(value)) return value;
-  return Object.fromEntries(Object.entries(value).sort(([a], [b]) => (a < b ? -1 : 1)));
+  const fields = value as Readonly<Record<string, unknown>>;
+  const inOrder: Record<string, unknown> = {};
+  for (const name of Object.keys(fields).sort()) inOrder[name] = fields[name];
+  return inOrder;
 }
 
 /** How long something still lasts is known to whoever leads, and is no part of any state. */

@@ -190,6 +190,9 @@ const { lifetimeMs: windowMs } = stateLimits.idempotency;
 export const itemsText = (items: readonly ModelItem[]): string =>
   canonical(
     items.map(({ session, sequence, result, hadEffect }) => ({
-      ...{ session, sequence, result, hadEffect },
+      session,
+      sequence,
+      result,
+      hadEffect,
     })),
   );
