@@ -15,7 +15,7 @@ export class ByteReader {
   #offset = 0;
 
   constructor(bytes: Uint8Array) {
-    this.#bytes = Buffer.isBuffer(bytes) ? bytes : asBuffer(bytes);
+    this.#bytes = asBuffer(bytes);
   }
 
   get isAtEnd(): boolean {
@@ -27,21 +27,26 @@ export class ByteReader {
   }
 
   byte(): number {
-    this.#demand(1);
-    const value = this.#bytes[this.#offset] ?? 0;
+    const value = this.#bytes[this.#offset];
+    if (value === undefined) throw this.#malformed('an end too early');
     this.#offset += 1;
     return value;
   }
 
   count(): number {
-    let value = 0;
-    let factor = 1;
+    const first = this.byte();
+    return first < 0x80 ? first : this.#longCount(first);
+  }
+
+  #longCount(first: number): number {
+    let value = first & 0x7f;
+    let factor = 0x80;
     for (;;) {
       const byte = this.byte();
       value += (byte & 0x7f) * factor;
       if (byte < 0x80) {
         // A zero in front would be a second way to write the same number.
-        if (byte === 0 && factor > 1) throw this.#malformed('a number with a zero too many');
+        if (byte === 0) throw this.#malformed('a number with a zero too many');
         break;
       }
       factor *= 0x80;

@@ -5,8 +5,8 @@
 export type ByteString = string & { readonly __bytes: never };
 
 /** The same memory, with what Buffers can do. */
-export const asBuffer = ({ buffer, byteOffset, length }: Uint8Array): Buffer =>
-  Buffer.from(buffer, byteOffset, length);
+export const asBuffer = (bytes: Uint8Array): Buffer =>
+  Buffer.isBuffer(bytes) ? bytes : Buffer.from(bytes.buffer, bytes.byteOffset, bytes.length);
 
 export const byteStringOf = (bytes: Uint8Array): ByteString =>
   asBuffer(bytes).toString('latin1') as ByteString;
@@ -39,7 +39,8 @@ export function textEnd(text: string, maxBytes: number): string {
 }
 
 /** The text that bytes in UTF-8 stand for; what is none of it stands there as U+FFFD. */
-export const textOf = (bytes: ByteString): string => bytesOf(bytes).toString('utf8');
+export const textOf = (bytes: ByteString): string =>
+  Buffer.byteLength(bytes) === bytes.length ? bytes : bytesOf(bytes).toString('utf8');
 
 /** Whether a value of the log is such a string, as far as it can be told. */
 export const isByteString = (value: unknown, lengthMax: number): value is ByteString =>

@@ -1,4 +1,5 @@
 const initialBytes = 256;
+const noBytes = new Uint8Array();
 /** More than a writer that is used again may hold on to. */
 const reusedMaxBytes = 1024 * 1024;
 /** To write a text of so many characters here takes less time than to call what V8 has for it. */
@@ -29,14 +30,14 @@ export class ByteWriter {
 
   /** A copy of what was written, of its own size; the writer begins anew. */
   take(): Buffer {
-    return this.takeBehind(new Uint8Array());
+    return this.takeBehind(noBytes);
   }
 
   /** The same, behind `front`. */
   takeBehind(front: Uint8Array): Buffer {
     const copy = Buffer.allocUnsafe(front.length + this.#length);
-    copy.set(front);
-    copy.set(this.finish(), front.length);
+    if (front.length > 0) copy.set(front);
+    this.#bytes.copy(copy, front.length, 0, this.#length);
     this.#length = 0;
     if (this.#bytes.length > reusedMaxBytes) this.#bytes = Buffer.allocUnsafe(initialBytes);
     return copy;
@@ -61,7 +62,7 @@ export class ByteWriter {
     this.#reserve(8);
     let rest = value;
     while (rest >= 0x80) {
-      this.#bytes[this.#length] = (rest % 0x80) + 0x80;
+      this.#bytes[this.#length] = (rest & 0x7f) | 0x80;
       this.#length += 1;
       rest = Math.floor(rest / 0x80);
     }

@@ -1,4 +1,4 @@
-import { MalformedBytes } from './byte-reader.ts';
+import { type ByteReader, MalformedBytes } from './byte-reader.ts';
 import type { ByteString } from './byte-string.ts';
 import { demand, demandFit, type FieldShapes, type Shape, type ValuesOf } from './shape.ts';
 import { bytesOfUuid, readUuid } from './uuid.ts';
@@ -11,7 +11,8 @@ export const count = ({ min = 0, max = Number.MAX_SAFE_INTEGER } = {}): Shape<nu
   },
   read: reader => {
     const value = reader.count();
-    demand(value >= min && value <= max, `a number beyond its bounds: ${value}`);
+    if (value < min || value > max)
+      throw new MalformedBytes(`a number beyond its bounds: ${value}`);
     return value;
   },
 });
@@ -84,6 +85,12 @@ export const identifier = ({ max }: { readonly max: number }): Shape<string> => 
   };
 };
 
+function readSize(reader: ByteReader, minBytes: number, maxBytes: number): number {
+  const sizeBytes = reader.count();
+  if (sizeBytes >= minBytes && sizeBytes <= maxBytes) return sizeBytes;
+  throw new MalformedBytes(`${sizeBytes} bytes, beyond their bounds`);
+}
+
 /** Bytes that are compared and kept: as a string of one character per byte. */
 export const byteString = ({ min = 0, max = Number.MAX_SAFE_INTEGER } = {}): Shape<ByteString> => ({
   write: (writer, value) => {
@@ -92,11 +99,7 @@ export const byteString = ({ min = 0, max = Number.MAX_SAFE_INTEGER } = {}): Sha
     writer.count(sizeBytes);
     writer.latin1(value);
   },
-  read: reader => {
-    const sizeBytes = reader.count();
-    demand(sizeBytes >= min && sizeBytes <= max, `${sizeBytes} bytes, beyond their bounds`);
-    return reader.latin1(sizeBytes) as ByteString;
-  },
+  read: reader => reader.latin1(readSize(reader, min, max)) as ByteString,
 });
 
 /** Bytes that are handed on; what is read is a view of what it was read from. */
@@ -106,11 +109,7 @@ export const bytes = ({ max = Number.MAX_SAFE_INTEGER } = {}): Shape<Uint8Array>
     writer.count(value.length);
     writer.raw(value);
   },
-  read: reader => {
-    const sizeBytes = reader.count();
-    demand(sizeBytes <= max, `${sizeBytes} bytes, beyond their bounds`);
-    return reader.raw(sizeBytes);
-  },
+  read: reader => reader.raw(readSize(reader, 0, max)),
 });
 
 /** One of these words. */
@@ -149,32 +148,32 @@ export const list = <Value>(
   read: reader => {
     const length = reader.count();
     // None is shorter than a byte: so a forged length cannot make anybody reserve much.
-    demand(length <= max && length <= reader.remainingBytes, `a list of ${length}`);
+    if (length > max || length > reader.remainingBytes) {
+      throw new MalformedBytes(`a list of ${length}`);
+    }
     const values = new Array<Value>(length);
     for (let place = 0; place < length; place += 1) values[place] = shape.read(reader);
     return values;
   },
 });
 
-/** An object of these fields, in this order. */
+/**
+ * An object of these fields, in this order.
+ *
+ * Each declaration is compiled to functions of its own, as protobuf.js and Zod do. One loop for all
+ * of them meets every kind of object, so V8 looks each field up by name and inlines nothing. The
+ * source holds nothing but the names of the declaration, quoted.
+ */
 export function fields<Fields extends FieldShapes>(shapes: Fields): Shape<ValuesOf<Fields>> {
-  const names = Object.keys(shapes);
-  const values = Object.values(shapes);
-  return {
-    write: (writer, value) => {
-      const object = value as Readonly<Record<string, unknown>>;
-      for (let place = 0; place < names.length; place += 1) {
-        values[place]?.write(writer, object[names[place] ?? '']);
-      }
-    },
-    read: reader => {
-      const object: Record<string, unknown> = {};
-      for (let place = 0; place < names.length; place += 1) {
-        object[names[place] ?? ''] = values[place]?.read(reader);
-      }
-      return object as ValuesOf<Fields>;
-    },
-  };
+  const names = Object.keys(shapes).map(name => JSON.stringify(name));
+  const parameters = names.map((_, place) => `shape${place}`);
+  const writes = names.map((name, place) => `shape${place}.write(writer, value[${name}]);`);
+  const reads = names.map((name, place) => `${name}: shape${place}.read(reader),`);
+  const source = `return {
+    write: (writer, value) => { ${writes.join(' ')} },
+    read: reader => ({ ${reads.join(' ')} }),
+  };`;
+  return new Function(...parameters, source)(...Object.values(shapes));
 }
 
 /** Values of the shape that are fit for more than their shape tells. */

@@ -1,3 +1,5 @@
+import { asBuffer } from './byte-string.ts';
+
 const quote = 0x22;
 const backslash = 0x5c;
 const comma = 0x2c;
@@ -18,8 +20,22 @@ export function splitJsonArray(bytes: Uint8Array): Uint8Array[] {
   });
 }
 
+/** How many elements `splitJsonArray` would return, for any bytes, without cutting them out. */
+export function countJsonArray(bytes: Uint8Array): number {
+  let count = 0;
+  let begin = bytes.length;
+  for (const end of separators(bytes)) {
+    while (begin < end && isSpace(bytes[begin])) begin += 1;
+    if (begin < end) count += 1;
+    begin = end + 1;
+  }
+  return count;
+}
+
 /** Where the outermost array opens, its commas, and where it closes. */
-function separators(bytes: Uint8Array): number[] {
+function separators(text: Uint8Array): number[] {
+  // A Buffer searches with memchr, a plain array byte by byte.
+  const bytes = asBuffer(text);
   const places: number[] = [];
   let depth = 0;
   for (let place = 0; place < bytes.length; place += 1) {

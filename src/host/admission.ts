@@ -32,7 +32,7 @@ export function notAdmitted(
 type Items = Extract<Command, { type: 'transact' }>['items'];
 
 const placesOf = (items: Items, isMeant: (item: Items[number]) => boolean): number[] =>
-  items.flatMap((item, place) => (isMeant(item) ? [place] : []));
+  items.map((item, place) => (isMeant(item) ? place : -1)).filter(place => place >= 0);
 
 /** A server that does not know a command would stop at its entry. */
 function beyondLevel({ applyLoop, host }: Context, items: Items): NotAdmitted | undefined {

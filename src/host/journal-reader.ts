@@ -198,22 +198,24 @@ async function* batchesOfLog(
   for await (const entry of entriesOf(sources, place.index, throughIndex)) {
     if (place?.index !== entry.index) continue;
     const appends = appendsIn(entry);
-    for (let count = 0; place?.index === entry.index; count += 1) {
+    while (place?.index === entry.index) {
       const { index, term, wallMs } = entry;
-      const append = appends(place, count);
+      const append = appends(place);
       if (append === undefined) {
         throw new UnreadableObjects(place.first, `entry ${index} does not hold them`);
       }
-      yield { index, term, wallMs, firstSeq: place.first, ...append };
+      yield { index, term, wallMs, firstSeq: place.first, count: append.count, data: append.data };
       place = places.next().value;
     }
+    // The rest of the log holds keys and jobs, perhaps gigabytes of them.
+    if (place === undefined) return;
   }
 }
 
 type Append = { readonly count: number; readonly data: Uint8Array };
 
 /** What the transactions of an entry have posted, by their places in it. */
-function appendsIn({ payload }: Entry): (place: JournalPlace, count: number) => Append | undefined {
+function appendsIn({ payload }: Entry): (place: JournalPlace) => Append | undefined {
   if (isOldCommand(payload)) return ({ isOfFailure }) => oldAppend(payload, isOfFailure);
   const command: Command = decodeCommand(payload);
   const items = command.type === 'transact' ? command.items : [];

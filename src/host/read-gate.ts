@@ -134,10 +134,10 @@ export class ReadGate {
   /** Runs once the entry is applied here, or refuses: a bounded read within its bound. */
   #whenApplied<T>(index: number, reply: Reply<T>, run: () => void, boundMs?: number): void {
     const { requests, applyLoop } = this.#context;
-    const refusal = notApplied(index, boundMs === undefined ? 'overloaded' : 'tooStale');
+    const reason = boundMs === undefined ? 'overloaded' : 'tooStale';
     const end = (isApplied: boolean): void => {
       if (isApplied) run();
-      else this.#refuse(refusal, reply);
+      else this.#refuse(notApplied(index, reason), reply);
     };
     requests.whenApplied(index, applyLoop.state.appliedIndex, end, boundMs);
   }

@@ -57,7 +57,7 @@ function rulesOf<Rule extends { readonly code: number; readonly since?: number }
     machines.flatMap(machine =>
       Object.entries(pick(machine)).map(([name, rule]) => {
         const number = rulesPerMachine * machine.code + rule.code;
-        return [`${machine.name}.${name}`, { ...rule, number, since: rule.since ?? machine.since }];
+        return [`${machine.name}.${name}`, { number, ...rule, since: rule.since ?? machine.since }];
       }),
     ),
   );
@@ -102,19 +102,7 @@ const bounded = { max: operationsMax };
 const conditionsShape = list(conditionShape, bounded);
 const operationsShape = list(operationShape, bounded);
 export const transactionShape: Shape<Transaction> = refined(
-  // By hand, for there is one around whatever anybody writes.
-  {
-    write: (writer, { compare, success, failure }) => {
-      conditionsShape.write(writer, compare);
-      operationsShape.write(writer, success);
-      operationsShape.write(writer, failure);
-    },
-    read: reader => ({
-      compare: conditionsShape.read(reader),
-      success: operationsShape.read(reader),
-      failure: operationsShape.read(reader),
-    }),
-  },
+  fields({ compare: conditionsShape, success: operationsShape, failure: operationsShape }),
   ({ compare, success, failure }) =>
     compare.length + success.length + failure.length <= operationsMax,
   `more than ${operationsMax} operations in one transaction`,

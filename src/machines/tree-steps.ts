@@ -38,18 +38,10 @@ function replaced<T>(items: readonly T[], place: number, item: T): T[] {
   return copy;
 }
 
-function inserted<T>(items: readonly T[], place: number, item: T): T[] {
-  const copy = items.slice(0, place);
-  copy.push(item);
-  for (let rest = place; rest < items.length; rest += 1) copy.push(items[rest] as T);
-  return copy;
-}
-
-function removed<T>(items: readonly T[], place: number): T[] {
-  const copy = items.slice(0, place);
-  for (let rest = place + 1; rest < items.length; rest += 1) copy.push(items[rest] as T);
-  return copy;
-}
+/* Not `slice` and `push`: an array that was pushed to keeps room for half as much again. */
+const inserted = <T>(items: readonly T[], place: number, item: T): T[] =>
+  items.toSpliced(place, 0, item);
+const removed = <T>(items: readonly T[], place: number): T[] => items.toSpliced(place, 1);
 
 export function insert<Value>(
   node: Node<Value>,

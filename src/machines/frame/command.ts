@@ -64,23 +64,10 @@ const idempotencyShape = optional(
     fingerprint: text({ max: textMaxBytes }),
   }),
 );
+const requestFields = { idempotency: idempotencyShape, transaction: transactionShape };
 /** All of an item but its sequence. */
-const requestShape: Shape<TransactRequest> = fields({
-  idempotency: idempotencyShape,
-  transaction: transactionShape,
-});
-/** By hand, as is the transaction in it. */
-const itemShape: Shape<CommandItem> = {
-  write: (writer, { sequence, ...request }) => {
-    writer.count(sequence);
-    requestShape.write(writer, request);
-  },
-  read: reader => ({
-    sequence: reader.count(),
-    idempotency: idempotencyShape.read(reader),
-    transaction: transactionShape.read(reader),
-  }),
-};
+const requestShape: Shape<TransactRequest> = fields(requestFields);
+const itemShape: Shape<CommandItem> = fields({ sequence: count(), ...requestFields });
 
 const commandShape = oneOf<Command>('type', {
   openSession: { code: 1, shape: fields({ nonce: text({ max: textMaxBytes }) }) },

@@ -1,4 +1,5 @@
 import { count, fields, list } from '../../codec/shapes.ts';
+import { renewed } from '../../lists/renewed.ts';
 import { kept, type PartRule } from '../machine.ts';
 import { type Result, resultShape } from './result.ts';
 
@@ -16,7 +17,7 @@ export type KeptAnswer = { readonly result: Result; readonly valueBytes: number 
 
 export type Session = {
   /** Answers by sequence, in the order of the log. */
-  readonly answers: Map<number, KeptAnswer>;
+  answers: Map<number, KeptAnswer>;
   /** Sequences below this one are no longer known. */
   floor: number;
   /** Of the values in its answers. */
@@ -92,11 +93,14 @@ export function forgetAnswers(
 ): void {
   if (session === undefined) return;
   session.floor = Math.max(session.floor, ackedBelow);
+  const heldCount = session.answers.size;
   for (const sequence of session.answers.keys()) {
     const isOver = session.answers.size > sessions.limits.answersMax;
     if (sequence >= session.floor && !isOver) break;
     dropAnswer(sessions, session, sequence);
   }
+  // No more are copied than were dropped.
+  if (2 * session.answers.size <= heldCount) session.answers = renewed(session.answers);
   forgetValues(sessions);
 }
 

@@ -92,7 +92,12 @@ export function hand(draft: Draft, job: JobRecord, { id, worker, leaseMs: wanted
   const leaseMs = wanted ?? rules.leaseMs;
   const timesOutAtMs = rules.timeoutMs === undefined ? undefined : nowMs + rules.timeoutMs;
   const claim = {
-    ...{ id, worker, startedAtMs, leaseMs, leaseEndsAtMs: nowMs + leaseMs, timesOutAtMs },
+    id,
+    worker,
+    startedAtMs,
+    leaseMs,
+    leaseEndsAtMs: nowMs + leaseMs,
+    timesOutAtMs,
     place: job.place,
   };
   const { attempts, progress, result } = run;
@@ -125,7 +130,12 @@ export function giveBack(draft: Draft, job: JobRecord): void {
   const { attempt, token, claim, attempts, progress, result } = job.run;
   const place = claim?.place ?? draft.nextToken();
   const untouched = {
-    ...{ attempt: attempt - 1, token, claim: undefined, attempts, progress, result },
+    attempt: attempt - 1,
+    token,
+    claim: undefined,
+    attempts,
+    progress,
+    result,
   };
   move(draft, job, { state: 'ready', place, run: untouched });
 }

@@ -12,7 +12,7 @@ export type PostedBatch = {
 
 /** What stands for the batch's id, which is not kept. */
 export type BatchId = ReturnType<typeof hashOf>;
-export type BatchRow = PostedBatch & { readonly id: BatchId };
+export type BatchRow = { readonly id: BatchId; readonly batch: PostedBatch };
 
 const rowsMin = 1024;
 const idWords = 4;
@@ -82,7 +82,7 @@ export class BatchTable {
     return (function* rows(): Generator<BatchRow> {
       for (let row = oldest; row < next; row += 1) {
         const place = row % capacity;
-        yield { id: idAt(ids, place), ...batchAt(numbers, place) };
+        yield { id: idAt(ids, place), batch: batchAt(numbers, place) };
       }
     })();
   }
@@ -130,13 +130,13 @@ export class BatchTable {
   }
 
   #grow(): void {
-    const rows = [...this.capture()];
+    const rows = this.capture();
     const capacity = 2 * this.#capacity;
     this.#ids = new Uint32Array(idWords * capacity);
     this.#numbers = new Float64Array(numbersPerRow * capacity);
     this.#slots = new Uint32Array(slotsPerRow * capacity);
     [this.#oldest, this.#next] = [0, 0];
-    for (const { id, ...batch } of rows) this.add(id, batch);
+    for (const { id, batch } of rows) this.add(id, batch);
   }
 }
 

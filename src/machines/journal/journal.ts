@@ -1,9 +1,10 @@
 import { textInUtf8 } from '../../codec/byte-string.ts';
+import type { Shape } from '../../codec/shape.ts';
 import { bytes, count, fields, flag, identifier, list, optional } from '../../codec/shapes.ts';
 import { quoted } from '../../events/quoted-words.ts';
 import type { Draft, Slot } from '../draft.ts';
 import { kept, keptAsOne, machine, noLeases, nothingDue, operation, query } from '../machine.ts';
-import { BatchTable, type PostedBatch } from './batch-table.ts';
+import { type BatchId, BatchTable } from './batch-table.ts';
 import { PlaceTable } from './place-table.ts';
 
 /**
@@ -91,17 +92,12 @@ const entries = query({
 });
 
 const word = count({ max: 2 ** 32 - 1 });
-type KeptBatch = PostedBatch & Readonly<Record<'id1' | 'id2' | 'id3' | 'id4', number>>;
-
-function captureBatches(batches: BatchTable): Iterable<KeptBatch> {
-  const held = batches.capture();
-  return (function* rows(): Generator<KeptBatch> {
-    for (const { id, ...batch } of held) {
-      const [id1, id2, id3, id4] = id;
-      yield { id1, id2, id3, id4, ...batch };
-    }
-  })();
-}
+const hashShape: Shape<BatchId> = {
+  write: (writer, id) => {
+    for (const one of id) word.write(writer, one);
+  },
+  read: reader => [word.read(reader), word.read(reader), word.read(reader), word.read(reader)],
+};
 
 /** Objects that people post, in the order of the log. */
 export const journal = machine(journalSlot, {
@@ -124,13 +120,11 @@ export const journal = machine(journalSlot, {
       },
     }),
     byBatchId: kept({
-      row: fields({ id1: word, id2: word, id3: word, id4: word, ...placed }),
-      capture: captureBatches,
+      row: fields({ id: hashShape, batch: fields(placed) }),
+      capture: (batches: BatchTable) => batches.capture(),
       restore: rows => {
         const batches = new BatchTable(rememberedBatchesMax);
-        for (const { id1, id2, id3, id4, ...batch } of rows) {
-          batches.add([id1, id2, id3, id4], batch);
-        }
+        for (const { id, batch } of rows) batches.add(id, batch);
         return batches;
       },
     }),

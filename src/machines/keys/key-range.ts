@@ -4,8 +4,10 @@ import type { range } from './read-range.ts';
 
 export type KeyRangeQuery = ValuesOf<typeof range.takes>;
 
-/** All keys as they are now, with their values, in the order of their bytes. */
-const everything: Omit<KeyRangeQuery, 'limit'> = {
+/** The query for all keys as they are now, with values, ascending; but for what is `wanted`. */
+export const keyRange = (
+  wanted: Partial<KeyRangeQuery> & Pick<KeyRangeQuery, 'limit'>,
+): KeyRangeQuery => ({
   start: '' as ByteString,
   end: '' as ByteString,
   revision: 0,
@@ -17,9 +19,5 @@ const everything: Omit<KeyRangeQuery, 'limit'> = {
   createdThrough: 0,
   modifiedFrom: 0,
   modifiedThrough: 0,
-};
-
-/** The query for keys that differs from all of them, newest and with values, in these fields. */
-export const keyRange = (
-  wanted: Partial<KeyRangeQuery> & Pick<KeyRangeQuery, 'limit'>,
-): KeyRangeQuery => ({ ...everything, ...wanted });
+  ...wanted,
+});

@@ -49,10 +49,10 @@ const recordShape: Shape<KeyRecord> = {
   }),
 };
 
-const link = { modRevision: count(), place: count(), jump: count(), depth: count() };
+const link = fields({ modRevision: count(), place: count(), jump: count(), depth: count() });
 const tombstoneShape: Shape<Tombstone> = {
-  write: (writer, stone) => fields(link).write(writer, stone),
-  read: reader => ({ value: undefined, ...fields(link).read(reader) }),
+  write: link.write,
+  read: reader => ({ value: undefined, ...link.read(reader) }),
 };
 
 const keys = kept({

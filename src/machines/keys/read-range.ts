@@ -62,10 +62,11 @@ export const range = query({
     demandKept(state, revision);
     const within = rangeOf(wanted);
     const all = countIn(state, within, revision);
-    const page = wanted.countOnly
+    const { sort, isDescending } = wanted;
+    const { items, next, isMore } = wanted.countOnly
       ? { items: [], next: undefined, isMore: false }
-      : pageOf(found(state, within, { ...wanted, revision, count: all }), wanted, view);
-    return { ...page, count: all, revision, oldest };
+      : pageOf(found(state, within, { sort, isDescending, revision, count: all }), wanted, view);
+    return { items, next, isMore, count: all, revision, oldest };
   },
 });
 

@@ -26,7 +26,7 @@ test('the newest batches are found by their ids, also through captures, and olde
       const held = table.capture();
       table.set('later', { first: 1, last: 1, term: 1, index: 1 });
       table = new BatchTable(rowsMax);
-      for (const { id, ...batch } of held) table.add(id, batch);
+      for (const { id, batch } of held) table.add(id, batch);
     }
     const kept = new Map(all.slice(-rowsMax).map(({ id, batch }) => [id, batch]));
     t.is(table.size, Math.min(all.length, rowsMax));
