@@ -53,7 +53,7 @@ export async function* batchesIn(
 
 /** What stands before the data of a batch in a file. */
 export function headerOf({ index, term, wallMs, firstSeq, count }: ArchivedBatch): Buffer {
-  const header = Buffer.alloc(batchHeaderBytes);
+  const header = Buffer.allocUnsafe(batchHeaderBytes);
   header.writeDoubleLE(index, 0);
   header.writeDoubleLE(term, 8);
   header.writeDoubleLE(wallMs, 16);

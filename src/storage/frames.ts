@@ -100,7 +100,9 @@ export class FrameReader {
   /** The next `sizeBytes` bytes; undefined when the file ends first. */
   async #take(sizeBytes: number): Promise<Buffer | undefined> {
     while (this.#buffer.length < sizeBytes) {
-      const more = Buffer.allocUnsafeSlow(Math.max(readBytes, sizeBytes));
+      const both = Buffer.allocUnsafeSlow(Math.max(readBytes, sizeBytes));
+      const keptBytes = this.#buffer.copy(both);
+      const more = both.subarray(keptBytes);
       const count = await this.#file.read(more, this.#offset).catch((error: Error) => {
         // A sector that the disk cannot read is as lost as one with other bytes in it.
         const isLost = (error as NodeJS.ErrnoException).code === 'EIO';
@@ -108,7 +110,7 @@ export class FrameReader {
       });
       if (count === 0) return undefined;
       this.#offset += count;
-      this.#buffer = Buffer.concat([this.#buffer, more.subarray(0, count)]);
+      this.#buffer = both.subarray(0, keptBytes + count);
     }
     const taken = this.#buffer.subarray(0, sizeBytes);
     this.#buffer = this.#buffer.subarray(sizeBytes);

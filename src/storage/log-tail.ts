@@ -46,6 +46,14 @@ export class LogTail {
     this.#trim();
   }
 
+  /** Gives the entries from `fromIndex` on bytes of their own: theirs will be overwritten. */
+  copyFrom(fromIndex: number): void {
+    for (const [place, entry] of this.#entries.entries()) {
+      if (entry.index < fromIndex) continue;
+      this.#entries[place] = { ...entry, payload: Buffer.from(entry.payload) };
+    }
+  }
+
   /** Entries up to `index` are on the disk. */
   release(index: number): void {
     this.#releasedIndex = index;

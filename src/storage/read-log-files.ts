@@ -35,6 +35,9 @@ export type LogFiles = {
 };
 export type Damage = { readonly path: string; readonly why: string };
 
+/** Full files differ a little in size. */
+const spareRoom = 1.1;
+
 /** Reads all files in order, cuts off a torn write, and compares them with the floor. */
 export async function readLogFiles(
   options: ReadOptions,
@@ -63,6 +66,7 @@ class Reading implements LogFiles {
   readonly #firstIndexes: readonly number[];
   readonly #snapshotIndex: number;
   #lastEntryBytes = 0;
+  #room = Buffer.alloc(0);
 
   constructor(options: ReadOptions, floor: LogFloor | undefined, opened: Set<LogFile>) {
     this.#options = options;
@@ -90,6 +94,7 @@ class Reading implements LogFiles {
         this.above.push(path);
       }
     }
+    this.#room = Buffer.alloc(0);
   }
 
   #pathOf(firstIndex: number): string {
@@ -118,8 +123,10 @@ class Reading implements LogFiles {
     this.#opened.add(file);
     const nextFirstIndex = this.#firstIndexes[this.#firstIndexes.indexOf(firstIndex) + 1];
     const isKnown = this.#floor && firstIndex <= this.#floor.newestFirstIndex;
-    const how = { firstIndex, directoryId, nextFirstIndex, isKnown };
+    const room = (sizeBytes: number): Buffer => this.#roomFor(sizeBytes);
+    const how = { firstIndex, directoryId, nextFirstIndex, isKnown, room };
     const { segment, ending } = await scanSegment(file, path, how, entry => this.#take(entry));
+    this.tail.copyFrom(firstIndex);
     if (ending.type === 'damaged') this.damage = { path, why: ending.why };
     if (ending.type === 'torn') await cutAt(segment, segment.endOffset);
     if (ending.type === 'unbegun') {
@@ -134,6 +141,13 @@ class Reading implements LogFiles {
     }
   }
 
+  /** The same memory for all files: each 64 MiB of new buffers makes V8 look at its whole heap. */
+  #roomFor(sizeBytes: number): Buffer {
+    if (sizeBytes > this.#room.length)
+      this.#room = Buffer.allocUnsafeSlow(Math.ceil(spareRoom * sizeBytes));
+    return this.#room.subarray(0, sizeBytes);
+  }
+
   async #close(file: LogFile): Promise<void> {
     this.#opened.delete(file);
     await file.close();
@@ -144,7 +158,7 @@ class Reading implements LogFiles {
     if (entry.term !== this.runs.at(-1)?.term) {
       this.runs.push({ term: entry.term, firstIndex: entry.index });
     }
-    this.tail.push({ ...entry, payload: Buffer.from(entry.payload) });
+    this.tail.push(entry);
   }
 
   /** A file that ends in zeros, or is not there, looks like a shorter log: only the floor tells. */

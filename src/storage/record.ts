@@ -80,7 +80,7 @@ export function encodeEntry(
   chain: { previousCrc: number; durableBefore: number },
 ): number {
   const magic = entry.kind === 'noop' ? noopMagic : commandMagic;
-  return encode(target, offset, { ...entry, magic }, chain);
+  return encode(target, offset, { magic, ...entry }, chain);
 }
 
 const nothing = new Uint8Array(0);
@@ -112,7 +112,7 @@ export function decodeRecord(source: Buffer, offset: number): LogRecord | undefi
     previousCrc: source.readUInt32LE(offset + 12),
     durableBefore: source.readDoubleLE(offset + 40),
   };
-  if (magic === markMagic) return { ...header, type: 'mark' };
+  if (magic === markMagic) return { type: 'mark', ...header };
   const entry: Entry = {
     index: source.readDoubleLE(offset + 16) as LogIndex,
     term: source.readDoubleLE(offset + 24) as Term,
@@ -120,7 +120,7 @@ export function decodeRecord(source: Buffer, offset: number): LogRecord | undefi
     kind: magic === noopMagic ? 'noop' : 'command',
     payload: source.subarray(offset + recordHeaderBytes, end),
   };
-  return { ...header, type: 'entry', entry };
+  return { type: 'entry', entry, ...header };
 }
 
 /** How many bytes the record at `offset` would need, read from its header alone. */
