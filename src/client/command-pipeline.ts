@@ -179,7 +179,7 @@ export class CommandPipeline {
       this.#outstanding.add(pending);
     }
     const commands = entriesOf(batch).map(entry => this.#encode(entry));
-    const request = { ...this.#directory.cluster, requestId, refusalsOnly: true };
+    const request = { requestId, refusalsOnly: true, ...this.#directory.cluster };
     this.#streams.write(writeCommands(request, commands));
     this.#guard();
   }

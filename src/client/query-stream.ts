@@ -1,4 +1,5 @@
 import type { ClientDuplexStream } from '@grpc/grpc-js';
+import { renewed } from '../lists/renewed.ts';
 import type { NumberedReply__Output as NumberedReply } from '../transport/generated/gossipraft/NumberedReply.ts';
 import type { QueriesReply__Output as QueriesReply } from '../transport/generated/gossipraft/QueriesReply.ts';
 import type { QueriesRequest } from '../transport/generated/gossipraft/QueriesRequest.ts';
@@ -24,7 +25,7 @@ type Asked = {
 export class QueryStream {
   readonly #open: () => Call;
   readonly #cluster: () => NamedCluster;
-  readonly #asked = new Map<number, Asked>();
+  #asked = new Map<number, Asked>();
   #unsent: number[] = [];
   #count = 0;
   #call: Call | undefined;
@@ -66,7 +67,7 @@ export class QueryStream {
     this.#unsent = [];
     if (queries.length === 0) return;
     this.#call ??= this.#connect();
-    this.#call.write({ ...this.#cluster(), queries });
+    this.#call.write({ queries, ...this.#cluster() });
   }
 
   #connect(): Call {
@@ -89,6 +90,7 @@ export class QueryStream {
     const one = this.#asked.get(id);
     clearTimeout(one?.timer);
     this.#asked.delete(id);
+    if (this.#asked.size === 0) this.#asked = renewed(this.#asked);
     return one;
   }
 

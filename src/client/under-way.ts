@@ -1,3 +1,5 @@
+import { renewed } from '../lists/renewed.ts';
+
 /** The message in which a command was sent last. */
 export type Flight = {
   readonly requestId: number;
@@ -11,7 +13,7 @@ type Sent = { readonly sequence: number | undefined; readonly flight: Flight | u
 
 /** Commands that were sent and are not acknowledged, with their messages. */
 export class UnderWay<Command extends Sent> {
-  readonly #bySequence = new Map<number, Command>();
+  #bySequence = new Map<number, Command>();
   /** How many commands of each are still here. */
   readonly #messages = new Map<number, number>();
 
@@ -45,6 +47,7 @@ export class UnderWay<Command extends Sent> {
   delete({ sequence = 0, flight }: Command): boolean {
     if (!this.#bySequence.delete(sequence)) return false;
     this.#count(flight, -1);
+    if (this.size === 0) this.#bySequence = renewed(this.#bySequence);
     return true;
   }
 

@@ -26,7 +26,9 @@ export function checkedBy<Shape extends z.ZodType>(
   value: unknown,
   { placeOf, noun }: ValueWording,
 ): CheckedValue<z.output<Shape>> {
-  const result = shape.safeParse(value, { error: issue => expectationOf(issue, noun) });
+  // Zod adds `async` to a copy of these, which costs more than a small check unless it is there.
+  const options = { error: (issue: RawIssue) => expectationOf(issue, noun), async: false };
+  const result = shape.safeParse(value, options);
   if (result.success) return { type: 'right', value: result.data };
   const { issues } = result.error;
   // A name that is written wrong is why another one is missing.

@@ -14,6 +14,8 @@ export const contentType = z
   .max(typeMaxLength, { error: `expected a content type of at most ${typeMaxLength} characters` })
   .regex(inHeader, { error: 'expected a content type as it stands in a header' });
 
+export const isContentType = (type: string): boolean =>
+  type.length <= typeMaxLength && inHeader.test(type);
+
 /** What a value is served as. Other doors than this one may have stored what no header takes. */
-export const servedType = (type: string): string =>
-  contentType.safeParse(type).success ? type : unknownType;
+export const servedType = (type: string): string => (isContentType(type) ? type : unknownType);

@@ -100,8 +100,11 @@ export function requireType(
 }
 
 /** The type of the body, without what follows a semicolon. */
-export const typeOf = (ctx: Exchange): string =>
-  ctx.get('Content-Type').split(';')[0]?.trim().toLowerCase() ?? '';
+export function typeOf(ctx: Exchange): string {
+  const header = ctx.get('Content-Type');
+  const end = header.indexOf(';');
+  return (end < 0 ? header : header.slice(0, end)).trim().toLowerCase();
+}
 
 /** The request as it would have worked, to be pasted into a shell. */
 function curlLine(ctx: Exchange, flags: string): string {

@@ -87,6 +87,7 @@ const decodedQuery = (text: string): string =>
 
 /** What was percent-encoded; bytes that are no text would otherwise become other ones. */
 function percentDecoded(text: string, what: () => string): string {
+  if (!text.includes('%')) return text;
   try {
     return decodeURIComponent(text);
   } catch {

@@ -16,6 +16,8 @@ const quickRoutes: readonly string[] = [
   'post /put_key',
   'get /v1/kv/*key',
   'put /v1/kv/*key',
+  'post /v1/txn',
+  'post /v1/jobs',
 ];
 /** Nothing that two readers of addresses could read in two ways. */
 const plainUrl = /^\/[\x21\x22\x24-\x7e]*$/;
@@ -50,20 +52,17 @@ export function finderOf(
   routes: readonly Route[],
 ): (request: Pick<IncomingMessage, 'method' | 'url'>) => Found | undefined {
   const chosen = routes.filter(({ method, path }) => quickRoutes.includes(`${method} ${path}`));
-  const whole = new Map<string, Found>();
-  const begun: { readonly method: string; readonly start: string; readonly route: Route }[] = [];
-  for (const route of chosen) {
+  const patterns = chosen.map(route => {
     const [start = '', name] = route.path.split('*');
-    const method = route.method.toUpperCase();
-    if (name === undefined) whole.set(`${method} ${start}`, { route, captures: [] });
-    else begun.push({ method, start, route });
-  }
-  return ({ method = '', url = '' }) => {
-    const exact = whole.get(`${method} ${url}`);
-    if (exact !== undefined || !plainUrl.test(url)) return exact;
-    const [path = ''] = url.split('?', 1);
-    const found = begun.find(one => one.method === method && path.startsWith(one.start));
-    if (found === undefined || path.length === found.start.length) return undefined;
-    return { route: found.route, captures: [path.slice(found.start.length)] };
+    return { route, method: route.method.toUpperCase(), start, hasName: name !== undefined };
+  });
+  return ({ method, url = '' }) => {
+    const found = patterns.find(one => one.method === method && url.startsWith(one.start));
+    if (found === undefined) return undefined;
+    const { route, start, hasName } = found;
+    if (!hasName) return url === start ? { route, captures: [] } : undefined;
+    const queryAt = url.indexOf('?');
+    const name = url.slice(start.length, queryAt < 0 ? url.length : queryAt);
+    return name !== '' && plainUrl.test(url) ? { route, captures: [name] } : undefined;
   };
 }

@@ -2,6 +2,19 @@ import type { IncomingMessage, OutgoingHttpHeaders, ServerResponse } from 'node:
 import type { Exchange } from './exchange.ts';
 import type { GatewayState } from './request-state.ts';
 
+/** Routes ask for a dozen names; a text that was just made is slow to look a property up with. */
+const headerKeys = new Map<string, string>();
+
+function keyOfHeader(name: string): string {
+  const known = headerKeys.get(name);
+  if (known !== undefined) return known;
+  const key = name.toLowerCase();
+  headerKeys.set(name, key);
+  return key;
+}
+
+const ignore = (): void => undefined;
+
 /** What Koa does for a route, as far as the quick door needs it: no more than Node.js itself. */
 export class QuickExchange implements Exchange {
   readonly req: IncomingMessage;
@@ -36,7 +49,7 @@ export class QuickExchange implements Exchange {
   }
 
   get(name: string): string {
-    const value = this.req.headers[name.toLowerCase()] ?? '';
+    const value = this.req.headers[keyOfHeader(name)] ?? '';
     return typeof value === 'string' ? value : value.join(', ');
   }
 
@@ -78,7 +91,7 @@ export class QuickExchange implements Exchange {
   end(): void {
     const { body } = this;
     // Whoever has hung up wants none.
-    this.res.once('error', () => undefined);
+    this.res.on('error', ignore);
     if (body === undefined) {
       this.res.writeHead(this.status, this.#headers).end();
       return;

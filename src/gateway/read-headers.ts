@@ -8,7 +8,7 @@ export function describeRead(ctx: Exchange, view: ReadView): void {
   ctx.set('X-Raft-Term', String(view.term));
   ctx.set('X-Raft-Index', String(view.appliedIndex));
   if (view.leaseRemainingMs !== undefined) {
-    ctx.set('X-Raft-Lease-Remaining-Ms', view.leaseRemainingMs.toFixed(0));
+    ctx.set('X-Raft-Lease-Remaining-Ms', String(Math.round(view.leaseRemainingMs)));
   }
-  if (view.staleMs !== undefined) ctx.set('X-Raft-Stale-Ms', view.staleMs.toFixed(0));
+  if (view.staleMs !== undefined) ctx.set('X-Raft-Stale-Ms', String(Math.round(view.staleMs)));
 }

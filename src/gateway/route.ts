@@ -85,13 +85,20 @@ export function route<
     const { value, bytes } = await body.read(ctx, context.bodyMaxBytes);
     const idempotency = isWrite ? idempotencyOf(ctx, headerNames, bytes) : undefined;
     if (idempotency !== undefined) ctx.state.ifUnknown = ifKeyed;
-    const sending = { deadlineMs: leftMs(ctx), idempotency };
-    await answer(ctx, context, { params, query, headers, body: value, bytes, ...sending });
+    const deadlineMs = leftMs(ctx);
+    await answer(ctx, context, {
+      params,
+      query,
+      headers,
+      body: value,
+      bytes,
+      deadlineMs,
+      idempotency,
+    });
   };
-  const runInTime = async (ctx: Exchange, context: GatewayContext): Promise<void> => {
+  const runInTime = (ctx: Exchange, context: GatewayContext): Promise<void> => {
     ctx.state.endsAtMs = arrivedAtMs(ctx.req) + deadlineMsOf(ctx);
-    if (isWrite) await context.turnstile.pass(ctx, () => run(ctx, context));
-    else await run(ctx, context);
+    return isWrite ? context.turnstile.pass(ctx, () => run(ctx, context)) : run(ctx, context);
   };
   return { method, path, params, query, headers, body, isWrite, ifUnknown, run: runInTime };
 }

@@ -14,10 +14,12 @@ export const arrivedAtMs = (request: Arrived): number => request[arrival] ?? per
  * turn begins whatever thousands of clients have sent, newcomers wait for half a minute, of which
  * no deadline knows, and so does every answer of the cluster. So what does not fit into a turn is
  * begun in the next ones, and while connections come, a turn takes one of them and one request.
+ *
+ * No request is begun from within the parser: that has read its head only, and a body that came in
+ * the same packet would have to be waited for, with a timer and listeners.
  */
 export function inShortTurns(server: Server, handle: RequestListener): RequestListener {
   const waiting: (readonly [IncomingMessage, ServerResponse])[] = [];
-  let endsAtMs = 0;
   let isNextPlanned = false;
   let hasNewcomer = false;
   const planNext = (): void => {
@@ -25,7 +27,7 @@ export function inShortTurns(server: Server, handle: RequestListener): RequestLi
     isNextPlanned = true;
   };
   const beginTurn = (): void => {
-    endsAtMs = hasNewcomer ? 0 : performance.now() + turnMs;
+    const endsAtMs = hasNewcomer ? 0 : performance.now() + turnMs;
     [isNextPlanned, hasNewcomer] = [false, false];
     do {
       const next = waiting.shift();
@@ -39,12 +41,8 @@ export function inShortTurns(server: Server, handle: RequestListener): RequestLi
     planNext();
   });
   return (request: Arrived, response) => {
-    const nowMs = performance.now();
-    request[arrival] = nowMs;
-    // The first one of a turn: that it is over, only the next turn can tell.
-    if (!isNextPlanned) endsAtMs = nowMs + turnMs;
+    request[arrival] = performance.now();
+    waiting.push([request, response]);
     planNext();
-    if (waiting.length === 0 && !hasNewcomer && nowMs < endsAtMs) handle(request, response);
-    else waiting.push([request, response]);
   };
 }

@@ -60,7 +60,7 @@ export async function operate<Op extends Operation['op']>(
 ): Promise<Done & { readonly answer: AnswerTo<Op> }> {
   const transaction = only(operation);
   const done = await transact(ctx, context, transaction, sending);
-  return { ...done, answer: answerTo(operation.op, done.answers[0]) };
+  return { answer: answerTo(operation.op, done.answers[0]), ...done };
 }
 
 /** Every operation is answered under its own name. */
@@ -74,6 +74,6 @@ export function answerTo<Op extends Operation['op']>(
 
 /** The revision of the keys after all of it; undefined when they had no part in it. */
 export function revisionOf(answers: readonly Answer[]): number | undefined {
-  const revisions = answers.flatMap(answer => ('revision' in answer ? [answer.revision] : []));
+  const revisions = answers.filter(answer => 'revision' in answer).map(({ revision }) => revision);
   return revisions.length === 0 ? undefined : Math.max(...revisions);
 }

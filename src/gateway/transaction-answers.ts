@@ -6,16 +6,16 @@ import { answerTo } from './transact.ts';
 import type { OperationBody } from './transaction-shape.ts';
 
 /** What became of an operation, in the words in which it was asked for. */
-export function answerBody(asked: OperationBody, answer: Answer): object {
+export function answerBody(asked: OperationBody, answer: Answer | undefined): object {
   return { op: asked.op, ...outcomeOf(asked, answer) };
 }
 
-function outcomeOf(asked: OperationBody, answer: Answer): object {
+function outcomeOf(asked: OperationBody, answer: Answer | undefined): object {
   switch (asked.op) {
     case 'put': {
       const { item, previous } = answerTo('keys.put', answer);
       const before = previous === undefined ? null : itemBody(previous);
-      return { ...standing(item), ...(asked.prev ? { prev: before } : {}) };
+      return asked.prev ? { ...standing(item), prev: before } : standing(item);
     }
     case 'delete': {
       const { deleted, previous } = answerTo('keys.delete', answer);
@@ -61,10 +61,8 @@ function outcomeOf(asked: OperationBody, answer: Answer): object {
   }
 }
 
-const standing = (item: Item): object => ({
-  ...versionsBody(item),
-  ...(item.lease === undefined ? {} : { lease: item.lease }),
-});
+const standing = (item: Item): object =>
+  item.lease === undefined ? versionsBody(item) : { ...versionsBody(item), lease: item.lease };
 
 const heldBody = ({
   token,

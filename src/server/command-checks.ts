@@ -1,5 +1,5 @@
 import { MalformedBytes } from '../codec/byte-reader.ts';
-import { splitJsonArray } from '../codec/split-json-array.ts';
+import { countJsonArray } from '../codec/split-json-array.ts';
 import { type Command, decodeCommand } from '../machines/frame/command.ts';
 import { MalformedMessage } from '../transport/wire-checks.ts';
 
@@ -44,7 +44,7 @@ function demandObjects(
   { count, data }: { readonly count: number; readonly data: Uint8Array },
   place: number,
 ): void {
-  const found = splitJsonArray(data).length;
+  const found = countJsonArray(data);
   if (found === count) return;
   throw new MalformedMessage(`command ${place} says ${count} objects and holds ${found}`);
 }

@@ -95,7 +95,10 @@ export class InboundStreams {
     const wire = { envelope: writeEnvelope(envelope) };
     switch (body.type) {
       case 'heartbeatReply':
-        write(inbound.streams.get('heartbeat'), { ...wire, ...writeHeartbeatReply(body) });
+        write(inbound.streams.get('heartbeat'), {
+          envelope: wire.envelope,
+          ...writeHeartbeatReply(body),
+        });
         break;
       case 'pullBatch':
       case 'pullRefused':

@@ -106,14 +106,14 @@ export class PeerLink {
   send(envelope: Message['envelope'], body: Outgoing): void {
     const streams = this.#streams;
     if (streams === undefined || !this.#isConnected) return;
-    const wire = { envelope: writeEnvelope(envelope) };
-    if (body.type === 'requestVote') this.#requestVote(wire);
+    const wire = writeEnvelope(envelope);
+    if (body.type === 'requestVote') this.#requestVote({ envelope: wire });
     else if (body.type === 'heartbeat') {
-      write(streams.heartbeat, { ...wire, probeMs: body.probeMs });
+      write(streams.heartbeat, { envelope: wire, probeMs: body.probeMs });
     } else if (body.type === 'pullEntries') {
       const { type: _, ...fields } = body;
-      write(streams.pull, { ...wire, ...fields });
-    } else write(streams.update, { ...wire, oneWay: body.isOneWay });
+      write(streams.pull, { envelope: wire, ...fields });
+    } else write(streams.update, { envelope: wire, oneWay: body.isOneWay });
   }
 
   close(): void {

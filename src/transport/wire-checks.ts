@@ -44,3 +44,8 @@ export const meanings = <Name extends string>(
   wireNames: Readonly<Record<Name, string>>,
 ): ReadonlyMap<string, Name> =>
   new Map(Object.entries<string>(wireNames).map(([name, wire]) => [wire, name as Name]));
+
+/** A message for the encoder, which leaves out what is undefined, whatever its types say. */
+export const written = <Wire>(
+  fields: { readonly [Field in keyof Wire]: Wire[Field] | undefined },
+): Wire => fields as Wire;

@@ -13,7 +13,7 @@ export function* writeCommands(
 ): Generator<WireRequest> {
   const [command] = commands;
   if (command === undefined || commands.length > 1 || command.length <= pieceMaxBytes) {
-    yield { ...request, commands: commands.map(asBuffer) };
+    yield { commands: commands.map(asBuffer), ...request };
     return;
   }
   for (const { bytes, piece } of partsOf(command)) {

@@ -21,7 +21,7 @@ import type {
   GossipEntry__Output as WireGossipEntryRead,
 } from './generated/gossipraft/GossipEntry.ts';
 import type { Position__Output as WirePosition } from './generated/gossipraft/Position.ts';
-import { count, duration, name, optionalName, present } from './wire-checks.ts';
+import { count, duration, name, optionalName, present, written } from './wire-checks.ts';
 import { readFact, writeFact } from './wire-fact.ts';
 
 /* Between the core's words and the wire's, both ways. What comes from the wire is checked whole. */
@@ -39,9 +39,6 @@ function readConfigId(wire: WireConfigId | null, field: string): ConfigId {
   const { term, version } = present(wire, field);
   return { term: count(term, `${field}.term`), version: count(version, `${field}.version`) };
 }
-
-/** What is undefined is left out by the encoder, though its types do not say so. */
-type Written<Wire> = { readonly [Field in keyof Wire]: Wire[Field] | undefined };
 
 export const writeGossipEntry = ({ fact, ageMs }: GossipEntry): WireGossipEntry => ({
   fact: writeFact(fact),
@@ -85,7 +82,7 @@ const readDigestEntry = (wire: WireDigestEntry): DigestEntry => ({
 
 export function writeEnvelope(envelope: Envelope): WireEnvelope {
   const { config, digest, clusterId } = envelope;
-  const wire: Written<WireEnvelope> = {
+  return written<WireEnvelope>({
     clusterId,
     clusterName: envelope.clusterName,
     from: envelope.from,
@@ -96,8 +93,7 @@ export function writeEnvelope(envelope: Envelope): WireEnvelope {
     digest: [...(digest ?? [])],
     hasDigest: digest !== undefined,
     config: config === undefined ? undefined : writeConfig(config),
-  };
-  return wire as WireEnvelope;
+  });
 }
 
 export function readEnvelope(wire: WireEnvelopeRead): Envelope {

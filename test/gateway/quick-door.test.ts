@@ -16,6 +16,7 @@ type Case = readonly [method: string, path: string, headers?: Headers, body?: st
 const json = { 'content-type': 'application/json' };
 const own = { 'x-gossip-raft': '1' };
 const object = '[{"hello":"world"}]';
+const job = '{"queue":"mail","type":"welcome","payload":1}';
 const key = '/v1/kv/a';
 
 const cases: readonly Case[] = [
@@ -70,6 +71,14 @@ const cases: readonly Case[] = [
   ['POST', `${key}/incr`, own],
   ['DELETE', key, own],
   ['PATCH', key, own],
+  ['POST', '/v1/txn', json, '{"then":[{"op":"put","key":"a","value":"1"},{"op":"get","key":"a"}]}'],
+  ['POST', '/v1/txn', json, '{"then":[{"op":"guard","lock":"a","token":1}]}'],
+  ['POST', '/v1/txn', json, '{"than":[]}'],
+  ['POST', '/v1/jobs', json, job],
+  ['POST', '/v1/jobs', json, `[${job},${job}]`],
+  ['POST', '/v1/jobs', json, '{"queue":""}'],
+  ['POST', '/v1/jobs', own, job],
+  ['POST', '/v1/jobs/nowhere', json, job],
 ];
 
 /** Names that are new with each request. */

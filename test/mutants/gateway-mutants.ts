@@ -109,7 +109,7 @@ export const gatewayMutants: readonly Mutant[] = [
   ),
   gatewayMutant(
     'what other doors have kept is served under whatever type it has',
-    inFile('gateway/content-type.ts', '.success ? type : unknownType', '.success ? type : type'),
+    inFile('gateway/content-type.ts', '? type : unknownType', '? type : type'),
   ),
   gatewayMutant(
     'a range with its ends turned round is taken for one',

@@ -1,10 +1,16 @@
 import { z } from 'zod';
-import { type ByteString, byteStringOf, bytesOf, endOfKey } from '../../codec/byte-string.ts';
+import {
+  type ByteString,
+  byteStringOf,
+  bytesOf,
+  endOfKey,
+  textOf,
+} from '../../codec/byte-string.ts';
 import type { Item } from '../../machines/keys/item.ts';
 import { keyRange } from '../../machines/keys/key-range.ts';
 import type { Operation } from '../../machines/machines.ts';
 import { anyBytes } from '../bodies.ts';
-import { contentType, servedType } from '../content-type.ts';
+import { isContentType, servedType } from '../content-type.ts';
 import type { GatewayContext } from '../context.ts';
 import type { Exchange } from '../exchange.ts';
 import { flag, seconds, wholeNumber } from '../fields.ts';
@@ -40,10 +46,10 @@ const getKey = route({
     .superRefine(checkReadDemand),
   headers: z.strictObject({ 'If-None-Match': z.string().optional() }),
   async answer(ctx, { client }, { params: { key }, query, headers, deadlineMs }) {
-    const { revision = 0, ...demand } = query;
+    const { revision = 0 } = query;
     const withValues = ctx.method !== 'HEAD';
-    const range = keyRange({ ...onlyKey(key), limit: 1, revision, withValues });
-    const { answer, view } = await client.query('keys.range', range, demand, deadlineMs);
+    const range = keyRange({ limit: 1, revision, withValues, ...onlyKey(key) });
+    const { answer, view } = await client.query('keys.range', range, query, deadlineMs);
     describeRead(ctx, view);
     ctx.set('X-Raft-Revision', String(answer.revision));
     const [item] = answer.items;
@@ -99,18 +105,20 @@ const putKey = route({
   isWrite: true,
   ifUnknown:
     'Read the key: its X-Mod-Revision tells. Or put it again; with If-Match nobody is overwritten.',
-  async answer(ctx, context, { params: { key }, query, headers, body, ...sending }) {
+  async answer(ctx, context, request) {
+    const { params, query, headers, body } = request;
+    const { key } = params;
     const { ttl: ttlMs, lease, prev: wantsPrevious } = query;
     const value = byteStringOf(body);
-    const hangsOn = { ttlMs, lease };
     const type = contentTypeOf(ctx);
-    const put: Operation = { op: 'keys.put', key, value, type, ...hangsOn, wantsPrevious };
-    const { answers, leader } = await write(ctx, context, { key, headers, sending }, put);
+    const put: Operation = { op: 'keys.put', key, value, type, ttlMs, lease, wantsPrevious };
+    const { answers, leader } = await write(ctx, context, { key, headers, sending: request }, put);
     const { item, revision, previous } = answerTo('keys.put', answers.at(-1));
     ctx.status = item.version === 1 ? 201 : 200;
     ctx.set('ETag', etagOf(item.modRevision));
     ctx.body = {
-      ...keyBody(key),
+      // It came as text, in the path.
+      key: textOf(key),
       revision,
       ...versionsBody(item),
       ttl_ms: ttlMs ?? null,
@@ -167,7 +175,7 @@ function contentTypeOf(ctx: Exchange): string {
   const type = ctx.get('Content-Type');
   if (type === '') return 'application/octet-stream';
   if (type.startsWith('application/x-www-form-urlencoded')) return 'text/plain';
-  if (contentType.safeParse(type).success) return type;
+  if (isContentType(type)) return type;
   const detail = `the content type has ${type.length} characters, and would not be kept whole`;
   throw new RequestProblem('wrongContentType', detail, 'Send a shorter one, or none.');
 }

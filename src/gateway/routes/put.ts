@@ -13,10 +13,11 @@ const putRoute = (path: string, body: BodyRule<Batch>): Route =>
     ifUnknown:
       'Ask GET /v1/batches/{batch} before you repeat it. With an Idempotency-Key it could be ' +
       'repeated as it is.',
-    async answer(ctx, context, { body: { count, data, wasMended }, ...sending }) {
+    async answer(ctx, context, request) {
+      const { count, data, wasMended } = request.body;
       const batchId = randomUUID();
       const operation = { op: 'journal.append', batchId, count, data } as const;
-      const done = await operate(ctx, context, operation, sending).catch((error: unknown) => {
+      const done = await operate(ctx, context, operation, request).catch((error: unknown) => {
         throw ofBatch(error, batchId);
       });
       if (wasMended) ctx.set('Warning', '299 - "trailing commas were removed"');

@@ -32,10 +32,7 @@ export const transactionRoutes: readonly Route[] = [
       if (result.type === 'aborted') throw abortProblem(result.reason, result.place);
       const { succeeded, answers } = result;
       const asked = succeeded ? body.then : body.else;
-      const results = asked.flatMap((one, place) => {
-        const answer = answers[place];
-        return answer === undefined ? [] : [answerBody(one, answer)];
-      });
+      const results = asked.map((one, place) => answerBody(one, answers[place]));
       const revision = revisionOf(answers) ?? null;
       ctx.body = { succeeded, revision, results, index, leader };
     },

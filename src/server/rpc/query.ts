@@ -3,11 +3,14 @@ import type { QueryAnswer, QueryFields, QueryName } from '../../machines/machine
 import { decodeQuery, encodeAnswer, queryText } from '../../machines/query.ts';
 import type { QueryReply } from '../../transport/generated/gossipraft/QueryReply.ts';
 import type { QueryRequest__Output as QueryRequest } from '../../transport/generated/gossipraft/QueryRequest.ts';
+import { written } from '../../transport/wire-checks.ts';
 import { readConsistency, writeConsistency } from '../../transport/wire-consistency.ts';
 import { refused, refusedByHost } from '../refusals.ts';
 import type { ServerContext } from '../server-context.ts';
-import { serverView } from '../server-view.ts';
 import type { Unary } from './handlers.ts';
+
+type WireAnswer = NonNullable<QueryReply['answer']>;
+type WireView = NonNullable<WireAnswer['view']>;
 
 /** The answer has to travel, too: a refusal that comes too late says nothing. */
 const waitShare = 0.9;
@@ -27,35 +30,45 @@ export async function findAnswer(
   request: QueryRequest,
   leftMs: number,
 ): Promise<() => QueryReply> {
-  const asked = understand(request);
+  const asked = understand(request, waitShare * leftMs);
   if ('refused' in asked) return () => asked;
   const { name, fields, demand } = asked;
   tellOfRequest(context, name, fields);
   const { requestTimes } = context;
   const askedAtMs = requestTimes === undefined ? 0 : performance.now();
-  const waitMaxMs = waitShare * leftMs;
-  const found = await context.queries.ask(name, fields, { ...demand, waitMaxMs });
+  const found = await context.queries.ask(name, fields, demand);
   const { answer } = found;
   if (answer === undefined) return () => ({ refused: refusedByHost(found.refused) });
   if (name === 'services.duties') {
     requestTimes?.answered(answer as QueryAnswer<'services.duties'>, askedAtMs);
   }
-  const { consistency, ...warrant } = found.warrant;
-  const basis = {
-    view: { ...serverView(context), appliedIndex: found.index },
-    consistency: writeConsistency(consistency),
-    ...warrant,
+  const { leaseRemainingMs, staleMs } = found.warrant;
+  const consistency = writeConsistency(found.warrant.consistency);
+  const view = viewAt(context, found.index);
+  return () => {
+    const fields = encodeAnswer(name, answer);
+    return {
+      answer: written<WireAnswer>({ fields, view, consistency, leaseRemainingMs, staleMs }),
+    };
   };
-  return () => ({ answer: { fields: encodeAnswer(name, answer), ...basis } });
 }
 
-function understand({ name, fields, consistency, maxStalenessMs, minIndex }: QueryRequest) {
+/** How current this server is, for an answer that shows the log up to `appliedIndex`. */
+function viewAt({ host, nodeId }: ServerContext, appliedIndex: number): WireView {
+  const { term, leader, knownCommitIndex } = host.view();
+  return written<WireView>({ server: nodeId, term, appliedIndex, knownCommitIndex, leader });
+}
+
+function understand(
+  { name, fields, consistency, maxStalenessMs, minIndex }: QueryRequest,
+  waitMaxMs: number,
+) {
   const known = readConsistency(consistency);
   try {
     if (known === undefined) throw new MalformedBytes('there is no such consistency');
     if (!Number.isSafeInteger(minIndex)) throw new MalformedBytes('there is no such index');
     const query = decodeQuery(name as QueryName, fields);
-    const demand = { consistency: known, maxStalenessMs, minIndex };
+    const demand = { consistency: known, maxStalenessMs, minIndex, waitMaxMs };
     return { name: name as QueryName, fields: query, demand };
   } catch (error) {
     if (!(error instanceof MalformedBytes)) throw error;
