@@ -1,4 +1,5 @@
 import { resolve } from 'node:path';
+import { setFlagsFromString } from 'node:v8';
 import { serverSettings, withOwnHost } from '../config/environment.ts';
 import { type LoadedConfiguration, loadConfiguration } from '../config/load-configuration.ts';
 import { StartupError } from '../errors/startup-error.ts';
@@ -32,6 +33,9 @@ type ServeOptions = DoorFlags & {
 
 /** `gossip-raft server NAME`: runs one server until it is told to stop. */
 export async function serve(options: ServeOptions): Promise<void> {
+  // All nodes of a tree that is loaded survive, and V8 would allocate every later one among the old
+  // objects: also the copies that each write makes, of which nearly all are garbage at once.
+  setFlagsFromString('--no-allocation-site-pretenuring');
   const configuration = loadConfiguration(resolve(options.config));
   const settings = serverSettings(configuration.path, process.env);
   const troubles = wantedTroubles(process.env);

@@ -97,6 +97,8 @@ export class DiskSpace {
     };
     return {
       write,
+      // Where it finds no room, the log tries `write`.
+      writeThrough: (buffer, offset) => file.writeThrough(buffer, offset),
       read: (buffer, offset) => file.read(buffer, offset),
       datasync: () => file.datasync(),
       truncate: sizeBytes => file.truncate(sizeBytes),

@@ -6,6 +6,8 @@ import { dirname } from 'node:path';
 export type LogFile = {
   /** Writes all of the buffer at the offset, or fails. */
   write(buffer: Uint8Array, offset: number): Promise<void>;
+  /** The same, and these bytes are on the disk when it resolves. Earlier writes may not be. */
+  writeThrough(buffer: Uint8Array, offset: number): Promise<void>;
   read(buffer: Uint8Array, offset: number): Promise<number>;
   datasync(): Promise<void>;
   truncate(sizeBytes: number): Promise<void>;
@@ -45,25 +47,42 @@ export type FileSystem = {
   };
 };
 
+async function writeAll(handle: FileHandle, buffer: Uint8Array, offset: number): Promise<void> {
+  let done = 0;
+  while (done < buffer.length) {
+    const { bytesWritten } = await handle.write(buffer, done, buffer.length - done, offset + done);
+    if (bytesWritten === 0) throw new Error('the disk took no byte of a write');
+    done += bytesWritten;
+  }
+}
+
+/**
+ * The same file with O_DSYNC, whatever has become of its name; undefined where that cannot be had.
+ * Only on Linux: on macOS such a write ends in the drive's cache, which `datasync` flushes.
+ */
+async function reopenSyncing({ fd }: FileHandle): Promise<FileHandle | undefined> {
+  if (process.platform !== 'linux') return undefined;
+  const flags = fs.constants.O_WRONLY | fs.constants.O_DSYNC;
+  return await open(`/proc/self/fd/${fd}`, flags).catch(() => undefined);
+}
+
 class NodeLogFile implements LogFile {
   readonly #handle: FileHandle;
+  #syncing: Promise<FileHandle | undefined> | undefined;
 
   constructor(handle: FileHandle) {
     this.#handle = handle;
   }
 
-  async write(buffer: Uint8Array, offset: number): Promise<void> {
-    let done = 0;
-    while (done < buffer.length) {
-      const { bytesWritten } = await this.#handle.write(
-        buffer,
-        done,
-        buffer.length - done,
-        offset + done,
-      );
-      if (bytesWritten === 0) throw new Error('the disk took no byte of a write');
-      done += bytesWritten;
-    }
+  write(buffer: Uint8Array, offset: number): Promise<void> {
+    return writeAll(this.#handle, buffer, offset);
+  }
+
+  async writeThrough(buffer: Uint8Array, offset: number): Promise<void> {
+    this.#syncing ??= reopenSyncing(this.#handle);
+    const syncing = await this.#syncing;
+    await writeAll(syncing ?? this.#handle, buffer, offset);
+    if (syncing === undefined) await this.datasync();
   }
 
   async read(buffer: Uint8Array, offset: number): Promise<number> {
@@ -93,8 +112,9 @@ class NodeLogFile implements LogFile {
     return (await this.#handle.stat()).size;
   }
 
-  close(): Promise<void> {
-    return this.#handle.close();
+  async close(): Promise<void> {
+    const syncing = await this.#syncing;
+    await Promise.all([this.#handle.close(), syncing?.close()]);
   }
 }
 

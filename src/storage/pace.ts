@@ -38,6 +38,7 @@ export const paced = (
     const file: LogFile = await fileSystem.openToRead(path);
     return {
       write: (buffer, offset) => file.write(buffer, offset),
+      writeThrough: (buffer, offset) => file.writeThrough(buffer, offset),
       read: async (buffer, offset) => {
         const count = await file.read(buffer, offset);
         await pace.took(count);

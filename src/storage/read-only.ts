@@ -10,6 +10,7 @@ export function readOnly(fileSystem: FileSystem): FileSystem {
     return {
       write: nothingYet,
       read: (buffer, offset) => file.read(buffer, offset),
+      writeThrough: nothingYet,
       datasync: nothingYet,
       truncate: nothingYet,
       sizeBytes: () => file.sizeBytes(),

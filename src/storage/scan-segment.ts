@@ -91,6 +91,7 @@ const newSegment = (
   lastIndex: firstIndex - 1,
   endOffset: segmentHeaderBytes,
   filledBytes,
+  isSynced: false,
   lastCrc: 0,
   checkpoints: [],
 });

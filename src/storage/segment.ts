@@ -4,6 +4,7 @@ import type { Entry } from '../consensus/types.ts';
 import { endOfFit } from '../lists/end-of-fit.ts';
 import { firstWhere } from '../lists/first-where.ts';
 import { mebibyte } from '../words.ts';
+import { FailedSync, isOutOfRoom } from './disk-space.ts';
 import type { FileSystem, LogFile } from './file-system.ts';
 import {
   decodeRecord,
@@ -27,6 +28,8 @@ const checkpointBytes = 64 * 1024;
 export const groupMaxBytes = 8 * mebibyte;
 /** Zeros written ahead of the log at a time. */
 export const fillBytes = mebibyte;
+/** Ahead of larger groups the zeros would cost more than they save: all is written twice. */
+const filledGroupMaxBytes = 64 * 1024;
 const zeros = Buffer.alloc(fillBytes);
 /** At a time. */
 const readBytes = 256 * 1024;
@@ -44,6 +47,8 @@ export type Segment = {
   endOffset: number;
   /** Up to here the file is filled with records or zeros. */
   filledBytes: number;
+  /** Nothing was written to the file that is not known to be on the disk. */
+  isSynced: boolean;
   lastCrc: number;
   readonly checkpoints: SegmentMark[];
   /** Where the last reading ended: the next one mostly goes on there. */
@@ -108,6 +113,7 @@ export async function createSegment(
     lastIndex: firstIndex - 1,
     endOffset: segmentHeaderBytes,
     filledBytes: start.length,
+    isSynced: true,
     lastCrc: 0,
     checkpoints: [],
   };
@@ -225,10 +231,44 @@ export async function findCut(
   return undefined;
 }
 
+/**
+ * Writes records at the end of the segment; when it resolves, they and all before them are on the
+ * disk. After an error that `isOutOfRoom` it may be called again; after a FailedSync never.
+ */
+export async function writeDurably(segment: Segment, bytes: Uint8Array): Promise<void> {
+  const isFilled = segment.endOffset + bytes.length <= segment.filledBytes;
+  // Behind a mark that is not on the disk, a power cut would leave the records out of reach.
+  const mayWriteThrough = segment.isSynced && isFilled;
+  segment.isSynced = false;
+  if (!(mayWriteThrough && (await tryWriteThrough(segment, bytes)))) {
+    await fillAhead(segment, bytes.length);
+    await segment.file.write(bytes, segment.endOffset);
+    await segment.file.datasync().catch((error: Error) => {
+      throw new FailedSync(error);
+    });
+  }
+  segment.isSynced = true;
+}
+
+/**
+ * One trip to the thread pool instead of two. False when there is no room, which a file system that
+ * copies on write may say even here. Nothing else was waiting for the disk, so to write the same
+ * bytes again makes up for all that the failure has lost.
+ */
+async function tryWriteThrough({ file, endOffset }: Segment, bytes: Uint8Array): Promise<boolean> {
+  try {
+    await file.writeThrough(bytes, endOffset);
+    return true;
+  } catch (error) {
+    if (isOutOfRoom(error)) return false;
+    throw new FailedSync(error as Error);
+  }
+}
+
 /** Keeps zeros ahead of the log, so that most writes do not change the size of the file. */
-export async function fillAhead(segment: Segment, sizeBytes: number): Promise<void> {
+async function fillAhead(segment: Segment, sizeBytes: number): Promise<void> {
   const neededBytes = segment.endOffset + sizeBytes;
-  if (neededBytes <= segment.filledBytes) return;
+  if (neededBytes <= segment.filledBytes || sizeBytes > filledGroupMaxBytes) return;
   await segment.file.write(zeros, neededBytes);
   segment.filledBytes = neededBytes + fillBytes;
 }
@@ -237,6 +277,7 @@ export async function fillAhead(segment: Segment, sizeBytes: number): Promise<vo
 export async function writeMark(segment: Segment, durableBefore: number): Promise<void> {
   const buffer = Buffer.alloc(recordHeaderBytes);
   const crc = encodeMark(buffer, 0, { previousCrc: segment.lastCrc, durableBefore });
+  segment.isSynced = false;
   await segment.file.write(buffer, segment.endOffset);
   segment.endOffset += buffer.length;
   segment.filledBytes = Math.max(segment.filledBytes, segment.endOffset);

@@ -2,7 +2,7 @@ import { assert } from '../assert.ts';
 import type { Entry, LogIndex, Position } from '../consensus/types.ts';
 import { mebibyte } from '../words.ts';
 import { findLogDamage, type LogDamage } from './check-log.ts';
-import { FailedSync, isOutOfRoom } from './disk-space.ts';
+import { isOutOfRoom } from './disk-space.ts';
 import type { FileSystem, LogFile } from './file-system.ts';
 import { DamagedFile } from './frames.ts';
 import { GroupEncoder } from './group-encoder.ts';
@@ -13,12 +13,12 @@ import { type OpenedFiles, type RecoverOptions, recoverLog } from './recover-log
 import {
   createSegment,
   cutAt,
-  fillAhead,
   fillBytes,
   findCut,
   groupEnd,
   readSegment,
   type Segment,
+  writeDurably,
   writeMark,
 } from './segment.ts';
 
@@ -46,7 +46,7 @@ type Work =
 /**
  * The log on the disk: segment files of framed records, written in groups.
  *
- * One write and one fdatasync are on their way at a time; what is appended meanwhile joins the next
+ * One durable write is on its way at a time; what is appended meanwhile joins the next
  * group, so that many small appends cost few syncs. A truncation cuts the files and is durable
  * before anything that was appended after it is written: nothing can bring removed entries back.
  */
@@ -299,11 +299,7 @@ export class WriteAheadLog implements LogStore {
 
   async #writeGroup(segment: Segment, entries: readonly Entry[]): Promise<void> {
     const { bytes, lastCrc } = this.#encoder.encode(segment, entries, this.#durableIndex);
-    await fillAhead(segment, bytes.length);
-    await segment.file.write(bytes, segment.endOffset);
-    await segment.file.datasync().catch((error: Error) => {
-      throw new FailedSync(error);
-    });
+    await writeDurably(segment, bytes);
     this.#syncCount += 1;
     segment.endOffset += bytes.length;
     segment.lastCrc = lastCrc;

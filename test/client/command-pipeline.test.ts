@@ -4,6 +4,7 @@ import { encodeResult } from '../../src/machines/frame/result.ts';
 import { append, only } from '../fixtures/commands.ts';
 import { clientOfFakes } from '../fixtures/fake-servers.ts';
 import { until } from '../fixtures/until.ts';
+import { flightCases } from './flight-cases.ts';
 
 type Transact = Extract<Command, { type: 'transact' }>;
 
@@ -45,3 +46,5 @@ test('a refused message comes again behind its successor; nothing of it is forgo
   );
   t.true(seen.every(({ ackedBelow }) => ackedBelow === 1));
 });
+
+for (const { title, play } of flightCases) test(title, t => t.notThrowsAsync(async () => play()));

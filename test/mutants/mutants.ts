@@ -16,6 +16,7 @@ import { pastMutants } from './past-mutants.ts';
 import { recoveryMutants } from './recovery-mutants.ts';
 import { seamMutants } from './seam-mutants.ts';
 import { serviceMutants } from './service-mutants.ts';
+import { shortcutMutants } from './shortcut-mutants.ts';
 import { silenceMutants } from './silence-mutants.ts';
 import { storageMutants } from './storage-mutants.ts';
 import { transportMutants } from './transport-mutants.ts';
@@ -278,13 +279,7 @@ export const mutants: readonly Mutant[] = [
   ),
   mutant(
     'a write is told to be durable without a sync',
-    inFile(
-      'storage/write-ahead-log.ts',
-      '    await segment.file.datasync().catch((error: Error) => {\n' +
-        '      throw new FailedSync(error);\n    });\n' +
-        '    this.#syncCount += 1;\n    segment.endOffset',
-      '    this.#syncCount += 1;\n    segment.endOffset',
-    ),
+    inFile('storage/segment.ts', 'segment.file.datasync().catch(', 'Promise.resolve().catch('),
   ),
   mutant(
     'the name of a new log file is not durable',
@@ -374,6 +369,7 @@ export const mutants: readonly Mutant[] = [
   ...seamMutants,
   ...serviceMutants,
   ...silenceMutants,
+  ...shortcutMutants,
   ...storageMutants,
   ...transportMutants,
 ];

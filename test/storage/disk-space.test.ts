@@ -90,6 +90,7 @@ test('what finds no room gets the reserve, and it is filled again when there is 
 });
 
 test('a log that finds no room waits for it; one whose sync fails never tries again', async t => {
+  const largeBytes = 100_000;
   const disk = new SimulatedDisk();
   const told: number[] = [];
   const errors: string[] = [];
@@ -99,13 +100,15 @@ test('a log that finds no room waits for it; one whose sync fails never tries ag
   });
   log.append([entry(1, 1)], 0);
   await until('the first entry is durable', () => told.includes(1));
-  // The next operations are a write and a sync.
+  // Too large to be written through or to get zeros ahead: a write and a sync.
   disk.errorAt = disk.operationCount + 1;
-  log.append([entry(2, 1)], 0);
+  log.append([entry(2, 1, largeBytes)], 0);
   await until('the second one is durable, after a while', () => told.includes(2));
   t.deepEqual(errors, []);
-  disk.errorAt = disk.operationCount + 2;
   log.append([entry(3, 1)], 0);
+  await until('the next file is begun', () => told.includes(3));
+  disk.errorAt = disk.operationCount + 2;
+  log.append([entry(4, 1, largeBytes)], 0);
   await until('the failure', () => errors.length > 0);
   t.deepEqual(errors, ['no space left on device']);
   await log.close();

@@ -131,6 +131,14 @@ export class SimulatedDisk implements FileSystem {
       write: async (buffer, offset) => {
         this.#operate(inode, { type: 'write', offset, bytes: Buffer.from(buffer) });
       },
+      writeThrough: async (buffer, offset) => {
+        const one: Change = { type: 'write', offset, bytes: Buffer.from(buffer) };
+        this.#operate(inode, one);
+        // These bytes and no others, as O_DSYNC promises.
+        const others = inode.unsynced.filter(other => other !== one);
+        this.#flush(inode, others);
+        Object.assign(inode, { synced: change(inode.synced, one), unsynced: others });
+      },
       read: async (buffer, offset) => {
         if (!isOpen) throw new Error('file closed');
         const part = inode.cached.subarray(offset, offset + buffer.length);
@@ -138,12 +146,7 @@ export class SimulatedDisk implements FileSystem {
         return part.length;
       },
       datasync: async () => {
-        try {
-          this.#operate();
-        } catch (error) {
-          if (!(error instanceof PowerLoss)) Object.assign(inode, { unsynced: [], hasLost: true });
-          throw error;
-        }
+        this.#flush(inode, []);
         sync(inode);
       },
       truncate: async sizeBytes => this.#operate(inode, { type: 'truncate', sizeBytes }),
@@ -216,6 +219,16 @@ export class SimulatedDisk implements FileSystem {
     if (!this.#names.has(path)) return;
     this.#operate();
     this.#name({ type: 'unlink', path });
+  }
+
+  /** A flush that fails forgets what it should have written: all but `spared`. */
+  #flush(inode: Inode, spared: readonly Change[]): void {
+    try {
+      this.#operate();
+    } catch (error) {
+      if (!(error instanceof PowerLoss)) Object.assign(inode, { unsynced: spared, hasLost: true });
+      throw error;
+    }
   }
 
   /** The power may fail before the change, or in the middle of it. */

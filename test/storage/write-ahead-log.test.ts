@@ -99,7 +99,8 @@ test('a log of which nothing is left is not an empty one', async t => {
 test('a log that nobody else can rebuild is refused, and left as it is', async t => {
   const disk = await filledDisk(24);
   const [first = ''] = disk.paths().filter(path => path.endsWith('.wal'));
-  disk.overwrite(first, disk.content(first).subarray(0, 300));
+  // Just behind the first entry, whether or not a silence was marked there.
+  disk.overwrite(first, disk.content(first).subarray(0, 200));
   const before = disk.afterKill();
   const alone = WriteAheadLog.open({
     directory: '/data',
@@ -111,7 +112,7 @@ test('a log that nobody else can rebuild is refused, and left as it is', async t
     tailMaxBytes: 200,
     canRebuild: false,
   });
-  await t.throwsAsync(alone, { message: /in entry 3\. No majority.*put the file back.*recover/ });
+  await t.throwsAsync(alone, { message: /in entry 2\. No majority.*put the file back.*recover/ });
   t.deepEqual(disk.paths(), before.paths());
   t.false(openMetadata(disk).isRecovering);
 });
@@ -168,6 +169,7 @@ test('a failing disk is told once, and nothing is acknowledged after it', async 
   log.append([entry(1, 1)], 0);
   await until('the first entry is durable', () => told.includes(1));
   disk.errorAt = disk.operationCount + 2;
+  disk.errorCode = 'EIO';
   log.append([entry(2, 1)], 0);
   await until('the failure', () => errors.length > 0);
   log.append([entry(3, 1)], 0);

@@ -4,6 +4,8 @@ import { checkLeaseSchedules } from '../../consensus/lease-schedules.ts';
 import { checkNarrowSchedules } from '../../consensus/narrow-schedules.ts';
 import { checkSources } from '../../consensus/source-schedules.ts';
 import { checkWhoseMessage } from '../../consensus/whose-message.ts';
+import { brokenCase } from '../../fixtures/cases.ts';
+import { factCases } from '../../transport/fact-cases.ts';
 import { checkPullStreams, checkTailBytes } from '../../transport/pull-streams.ts';
 import { checkStreamOwners } from '../../transport/stream-owners.ts';
 import type { Checker } from '../checkers.ts';
@@ -24,6 +26,7 @@ export const checkers: readonly Checker[] = [
     rooms: ['transport', 'consensus'],
     run: () => checkPullStreams(300) ?? checkTailBytes(),
   },
+  { name: 'facts as bytes', rooms: ['transport'], run: () => brokenCase(factCases) },
   { name: 'whose streams', rooms: ['transport'], run: () => checkStreamOwners()[0] },
   { name: 'explorer', rooms: ['consensus'], run: exploreAll },
 ];

@@ -1,3 +1,5 @@
+import { flightCases } from '../../client/flight-cases.ts';
+import { brokenCase } from '../../fixtures/cases.ts';
 import { checkGateway } from '../../gateway/gateway-checks.ts';
 import type { Checker } from '../checkers.ts';
 import { checkHands } from '../hand-checks.ts';
@@ -6,4 +8,5 @@ import { checkHands } from '../hand-checks.ts';
 export const checkers: readonly Checker[] = [
   { name: 'files for people', focus: 'hands', run: checkHands },
   { name: 'decisions of the client server', focus: 'gateway', run: checkGateway },
+  { name: 'two messages under way', focus: 'gateway', run: () => brokenCase(flightCases) },
 ];

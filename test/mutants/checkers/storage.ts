@@ -1,3 +1,4 @@
+import { brokenCase } from '../../fixtures/cases.ts';
 import { checkGap } from '../../host/gap-check.ts';
 import { checkJournalReading } from '../../host/journal-runs.ts';
 import {
@@ -13,10 +14,12 @@ import { tryAllCrashPoints } from '../../storage/crash-points.ts';
 import { checkMetadataCrashes, checkMetadataFlips } from '../../storage/metadata-crashes.ts';
 import { checkRunningLog } from '../../storage/running-log.ts';
 import { checkSnapshotCrashes } from '../../storage/snapshot-crashes.ts';
+import { writeThroughCases } from '../../storage/write-through-cases.ts';
 import type { Checker } from '../checkers.ts';
 
 /** Files, and what is lost of them. The cheap ones first. */
 export const checkers: readonly Checker[] = [
+  { name: 'writing through', rooms: ['storage'], run: () => brokenCase(writeThroughCases) },
   {
     name: 'lives of posted objects',
     rooms: ['host', 'storage'],

@@ -1,0 +1,79 @@
+import assert from 'node:assert/strict';
+import type { ClusterError } from '../../src/errors/cluster-error.ts';
+import { encodeResult } from '../../src/machines/frame/result.ts';
+import type { Case } from '../fixtures/cases.ts';
+import { append, only } from '../fixtures/commands.ts';
+import { clientOfFakes } from '../fixtures/fake-servers.ts';
+import { Owner } from '../fixtures/owner.ts';
+import { until } from '../fixtures/until.ts';
+
+type Stream = { write(reply: object): void };
+type Streams = { acks?: Stream; replies?: Stream };
+/** The index at which a put was acknowledged, or the outcome of its error. */
+type Outcome = Promise<number | string>;
+
+const result = encodeResult({ type: 'done', succeeded: true, answers: [] });
+const ackOf = (sequence: number, index: number) => ({
+  acks: [{ sequence, result, position: { term: 1, index } }],
+});
+
+/** Two puts are under way, each in a message of its own; `play` is their leader. */
+async function withTwoFlights(
+  play: (streams: Streams, puts: readonly Outcome[]) => Promise<void>,
+): Promise<void> {
+  const owner = new Owner();
+  const streams: Streams = {};
+  let messageCount = 0;
+  const client = await clientOfFakes(owner, [
+    {
+      AckEntries: call => {
+        streams.acks = call;
+        call.write({ acks: [] });
+      },
+      PutEntries: call => {
+        streams.replies = call;
+        call.on('data', () => {
+          messageCount += 1;
+        });
+      },
+    },
+  ]);
+  try {
+    const puts: Outcome[] = [];
+    for (const name of ['a', 'b']) {
+      const put = client.transact(only(append(name, 1, '[{}]')), { timeoutMs: 30_000 });
+      puts.push(
+        put.then(
+          ({ index }) => index,
+          (error: ClusterError) => error.outcome,
+        ),
+      );
+      await until('it has come', () => messageCount >= puts.length);
+    }
+    await play(streams, puts);
+  } finally {
+    await owner.end();
+  }
+}
+
+export const flightCases: readonly Case[] = [
+  {
+    title: 'each put gets its own acknowledgement, in whatever order they come',
+    play: () =>
+      withTwoFlights(async ({ acks }, puts) => {
+        acks?.write(ackOf(2, 20));
+        acks?.write(ackOf(1, 21));
+        assert.deepEqual(await Promise.all(puts), [21, 20]);
+      }),
+  },
+  {
+    title: 'the refusal of one message says nothing of the other',
+    play: () =>
+      withTwoFlights(async ({ acks, replies }, [first, second]) => {
+        replies?.write({ requestId: 2, refused: { reason: 'REFUSAL_DISK_FULL' } });
+        assert.equal(await second, 'rejected');
+        acks?.write(ackOf(1, 20));
+        assert.equal(await first, 20);
+      }),
+  },
+];

@@ -1,0 +1,66 @@
+import { aimedAt, inFile, type Mutant, mutant } from './mutant.ts';
+
+const gatewayMutant = aimedAt('gateway');
+const machineMutant = aimedAt('machines');
+
+const frame = 'machines/frame/replicated-state.ts';
+const segment = 'storage/segment.ts';
+const wireFact = 'transport/wire-fact.ts';
+
+/** Bugs in what is there for speed alone: shared messages and entries, caches, skipped work. */
+export const shortcutMutants: readonly Mutant[] = [
+  gatewayMutant(
+    'a put is acknowledged by the answer to another message',
+    inFile('client/command-pipeline.ts', '#outstanding.get(ack.sequence)', '#outstanding.all()[0]'),
+  ),
+  gatewayMutant(
+    'the refusal of one message rejects all that are under way',
+    inFile('client/under-way.ts', 'flight?.requestId === requestId', 'flight !== undefined'),
+  ),
+  machineMutant(
+    'a shared entry that comes again is applied again, but for its first request',
+    inFile(frame, 'if (earlier !== undefined)', 'if (earlier !== undefined && place === 0)'),
+  ),
+  machineMutant(
+    'a shared entry is applied in part, and acknowledged whole',
+    inFile(
+      frame,
+      '  keep(state, draft);\n  if (idempotency',
+      '  if (draft.at.item === 0) keep(state, draft);\n  if (idempotency',
+    ),
+  ),
+  machineMutant(
+    'answers that a client may still need are lost when their map is renewed',
+    inFile('lists/renewed.ts', 'new Map(map)', 'new Map()'),
+  ),
+  mutant(
+    'the bytes of a fact are kept by its owner, and go stale',
+    inFile(wireFact, 'new WeakMap<Fact, Buffer>()', 'new Map()'),
+    inFile(wireFact, 'written.get(fact)', 'written.get(fact.owner)'),
+    inFile(
+      wireFact,
+      'written.set(fact, bytes);\n  return bytes',
+      'written.set(fact.owner, bytes);\n  return bytes',
+    ),
+  ),
+  mutant(
+    'what is to be written through is only written',
+    inFile(segment, 'file.writeThrough(', 'file.write('),
+  ),
+  mutant(
+    'entries are written through behind a mark that is not on the disk',
+    inFile(segment, 'segment.isSynced && isFilled', 'isFilled'),
+  ),
+  mutant(
+    'what found no room when it was written through counts as durable',
+    inFile(
+      segment,
+      'if (isOutOfRoom(error)) return false;',
+      'if (isOutOfRoom(error)) return true;',
+    ),
+  ),
+  mutant(
+    'entries that were read at a start are overwritten by the next file',
+    inFile('storage/read-log-files.ts', '    this.tail.copyFrom(firstIndex);\n', ''),
+  ),
+];

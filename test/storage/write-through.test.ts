@@ -1,0 +1,47 @@
+import {
+  constants,
+  mkdtempSync,
+  readdirSync,
+  readFileSync,
+  readlinkSync,
+  realpathSync,
+  renameSync,
+  rmSync,
+} from 'node:fs';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import test from 'ava';
+import { nodeFileSystem } from '../../src/storage/file-system.ts';
+import { writeThroughCases } from './write-through-cases.ts';
+
+for (const { title, play } of writeThroughCases)
+  test(title, t => t.notThrowsAsync(async () => play()));
+
+/** For each descriptor of this process on the file: does it have O_DSYNC? Linux only. */
+const syncFlagsOf = (path: string): boolean[] =>
+  readdirSync('/proc/self/fd').flatMap(descriptor => {
+    try {
+      if (readlinkSync(`/proc/self/fd/${descriptor}`) !== path) return [];
+    } catch {
+      // That of the listing itself.
+      return [];
+    }
+    const [, flags = ''] =
+      /flags:\s*(\d+)/.exec(readFileSync(`/proc/self/fdinfo/${descriptor}`, 'utf8')) ?? [];
+    return [(Number.parseInt(flags, 8) & constants.O_DSYNC) !== 0];
+  });
+
+test('a real file is written through under whatever name it has, and closed altogether', async t => {
+  const folder = realpathSync(mkdtempSync(join(tmpdir(), 'gossip-raft-through-')));
+  t.teardown(() => rmSync(folder, { recursive: true }));
+  const [first, moved] = [join(folder, 'first'), join(folder, 'moved')];
+  const isLinux = process.platform === 'linux';
+  const file = await nodeFileSystem.openLogFile(first);
+  await file.write(Buffer.from('......'), 0);
+  renameSync(first, moved);
+  await file.writeThrough(Buffer.from('ab'), 2);
+  t.is(readFileSync(moved, 'utf8'), '..ab..');
+  if (isLinux) t.deepEqual(syncFlagsOf(moved).sort(), [false, true]);
+  await file.close();
+  if (isLinux) t.deepEqual(syncFlagsOf(moved), []);
+});
