@@ -1,6 +1,6 @@
 import { join } from 'node:path';
 import { mebibyte } from '../words.ts';
-import type { FileSystem, LogFile } from './file-system.ts';
+import { FailedSync, type FileSystem, type LogFile } from './file-system.ts';
 
 /** Two files, so that votes still find room when the log has used up its own reserve. */
 const logReserveName = 'reserve';
@@ -27,17 +27,6 @@ export type DiskSpaceListener = {
 export const isOutOfRoom = (error: unknown): boolean =>
   ['ENOSPC', 'EDQUOT'].includes((error as NodeJS.ErrnoException).code ?? '') &&
   !(error instanceof FailedSync);
-
-/** After a failed sync the pages count as clean: a second one would lie, so it is never retried. */
-export class FailedSync extends Error {
-  override readonly name = 'FailedSync';
-  readonly code: string | undefined;
-
-  constructor(cause: Error) {
-    super(cause.message, { cause });
-    this.code = (cause as NodeJS.ErrnoException).code;
-  }
-}
 
 /**
  * Watches the room on the disk. New writes are refused while there is still some left, and two

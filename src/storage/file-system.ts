@@ -47,6 +47,23 @@ export type FileSystem = {
   };
 };
 
+/** After a failed sync the pages count as clean: a second one would lie, so it is never retried. */
+export class FailedSync extends Error {
+  override readonly name = 'FailedSync';
+  readonly code: string | undefined;
+
+  constructor(cause: Error) {
+    super(cause.message, { cause });
+    this.code = (cause as NodeJS.ErrnoException).code;
+  }
+}
+
+/** Syncs the file. Throws a FailedSync. */
+export const syncOnce = (file: LogFile): Promise<void> =>
+  file.datasync().catch((error: Error) => {
+    throw new FailedSync(error);
+  });
+
 async function writeAll(handle: FileHandle, buffer: Uint8Array, offset: number): Promise<void> {
   let done = 0;
   while (done < buffer.length) {
@@ -82,7 +99,7 @@ class NodeLogFile implements LogFile {
     this.#syncing ??= reopenSyncing(this.#handle);
     const syncing = await this.#syncing;
     await writeAll(syncing ?? this.#handle, buffer, offset);
-    if (syncing === undefined) await this.datasync();
+    if (syncing === undefined) await syncOnce(this);
   }
 
   async read(buffer: Uint8Array, offset: number): Promise<number> {

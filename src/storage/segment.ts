@@ -4,8 +4,8 @@ import type { Entry } from '../consensus/types.ts';
 import { endOfFit } from '../lists/end-of-fit.ts';
 import { firstWhere } from '../lists/first-where.ts';
 import { mebibyte } from '../words.ts';
-import { FailedSync, isOutOfRoom } from './disk-space.ts';
-import type { FileSystem, LogFile } from './file-system.ts';
+import { isOutOfRoom } from './disk-space.ts';
+import { FailedSync, type FileSystem, type LogFile, syncOnce } from './file-system.ts';
 import {
   decodeRecord,
   encodeMark,
@@ -243,9 +243,7 @@ export async function writeDurably(segment: Segment, bytes: Uint8Array): Promise
   if (!(mayWriteThrough && (await tryWriteThrough(segment, bytes)))) {
     await fillAhead(segment, bytes.length);
     await segment.file.write(bytes, segment.endOffset);
-    await segment.file.datasync().catch((error: Error) => {
-      throw new FailedSync(error);
-    });
+    await syncOnce(segment.file);
   }
   segment.isSynced = true;
 }
@@ -273,12 +271,17 @@ async function fillAhead(segment: Segment, sizeBytes: number): Promise<void> {
   segment.filledBytes = neededBytes + fillBytes;
 }
 
-/** Notes how far the log is durable. */
+/** Notes how far the log is durable, if there is room: the next record would say it, too. */
 export async function writeMark(segment: Segment, durableBefore: number): Promise<void> {
   const buffer = Buffer.alloc(recordHeaderBytes);
   const crc = encodeMark(buffer, 0, { previousCrc: segment.lastCrc, durableBefore });
   segment.isSynced = false;
-  await segment.file.write(buffer, segment.endOffset);
+  try {
+    await segment.file.write(buffer, segment.endOffset);
+  } catch (error) {
+    if (isOutOfRoom(error)) return;
+    throw error;
+  }
   segment.endOffset += buffer.length;
   segment.filledBytes = Math.max(segment.filledBytes, segment.endOffset);
   segment.lastCrc = crc;

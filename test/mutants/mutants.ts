@@ -279,7 +279,7 @@ export const mutants: readonly Mutant[] = [
   ),
   mutant(
     'a write is told to be durable without a sync',
-    inFile('storage/segment.ts', 'segment.file.datasync().catch(', 'Promise.resolve().catch('),
+    inFile('storage/segment.ts', 'await syncOnce(segment.file);', ''),
   ),
   mutant(
     'the name of a new log file is not durable',

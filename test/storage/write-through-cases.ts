@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict';
 import { Random } from '../../src/simulation/random.ts';
-import { FailedSync } from '../../src/storage/disk-space.ts';
+import { FailedSync } from '../../src/storage/file-system.ts';
 import { createSegment, type Segment, writeDurably, writeMark } from '../../src/storage/segment.ts';
 import type { Case } from '../fixtures/cases.ts';
 import { SimulatedDisk } from './simulated-disk.ts';
@@ -37,6 +37,18 @@ export const writeThroughCases: readonly Case[] = [
       const { disk, segment } = await begun();
       await writeMark(segment, 0);
       await writeDurably(segment, records);
+      assertAllSurvives(disk, segment);
+    },
+  },
+  {
+    title: 'a mark that finds no room is left out, and the next records take its place',
+    play: async () => {
+      const { disk, segment } = await begun();
+      const { endOffset } = segment;
+      disk.errorAt = disk.operationCount + 1;
+      await writeMark(segment, 0);
+      await writeDurably(segment, records);
+      assert.equal(disk.content(segment.path).indexOf(records), endOffset);
       assertAllSurvives(disk, segment);
     },
   },

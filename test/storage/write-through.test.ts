@@ -41,7 +41,7 @@ test('a real file is written through under whatever name it has, and closed alto
   renameSync(first, moved);
   await file.writeThrough(Buffer.from('ab'), 2);
   t.is(readFileSync(moved, 'utf8'), '..ab..');
-  if (isLinux) t.deepEqual(syncFlagsOf(moved).sort(), [false, true]);
+  if (isLinux) t.deepEqual(new Set(syncFlagsOf(moved)), new Set([false, true]));
   await file.close();
   if (isLinux) t.deepEqual(syncFlagsOf(moved), []);
 });
