@@ -35,8 +35,9 @@ export function answerFramingErrors(server: Server, newest: NewestAnswers): void
       // What is odd came behind a whole request: that one may have its effect, and is answered.
       response.shouldKeepAlive = false;
       response.once('finish', () => socket.end());
-    } else if (isUnderWay && response.headersSent) {
-      // In the middle of another answer nothing can be said.
+    } else if (isUnderWay && (response.headersSent || response.socket === null)) {
+      // In the middle of an answer nothing can be said. Nor while an earlier request waits for its
+      // own: it would take the refusal for that, though it may have its effect.
       socket.destroy();
     } else {
       socket.end(answerText(problemFor(error)));

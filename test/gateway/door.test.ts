@@ -236,6 +236,17 @@ test('what is odd behind a whole request takes the place of no answer: it may ha
   t.is(line.heard.split('HTTP/1.1').length, 2, 'one answer');
 });
 
+test('nor does a broken body of the next request', async t => {
+  const { ends, port } = slowApp(t, new Turnstile({ writesMax: 100, bytesMax: 50_000, hasLeader }));
+  const line = new Line(t, await port);
+  line.socket.write(`${put(5)}hello`);
+  await until('the write is under way', () => ends.length === 1);
+  line.socket.write(`${get}Transfer-Encoding: chunked\r\n\r\nzz\r\n`);
+  await until('it is closed', () => line.isOver);
+  t.is(line.heard, '');
+  ends[0]?.();
+});
+
 test('requests that one connection sends without waiting are begun in their order', async t => {
   const begun: string[] = [];
   const ends: (() => void)[] = [];
