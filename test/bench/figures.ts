@@ -32,6 +32,10 @@ export const figures = {
   elections: { title: 'elections', digits: 0 },
   pause: { title: 'longest pause of a server, ms', digits: 0 },
   usualPause: { title: '99 % of its pauses are below, ms', digits: 1 },
+  firstRate: { title: 'the first 10,000 puts, per second', digits: 0 },
+  firstShare: { title: 'share of the warm rate', digits: 2 },
+  idleCpu: { title: 'a server at rest, % of a core', digits: 1 },
+  eventRate: { title: 'events per second', digits: 0 },
   catchUp: { title: 'a wiped server has caught up, s', digits: 2 },
 } as const satisfies Readonly<Record<string, { readonly title: string; readonly digits: number }>>;
 

@@ -32,12 +32,16 @@ const data = Buffer.from(payload);
 
 /** Undefined where there is no `nats-server`. */
 export async function startNats(): Promise<Peer | undefined> {
-  const version = /v[\d.]+/.exec(spawnSync('nats-server', ['--version']).stdout?.toString() ?? '');
+  const version = /v(\d+)\.(\d+)[\d.]*/.exec(
+    spawnSync('nats-server', ['--version']).stdout?.toString() ?? '',
+  );
   if (version === null) return undefined;
+  // Before 2.10 it cannot sync every write, and promises less than we do.
+  const syncsAlways = Number(version[1]) > 2 || Number(version[2]) >= 10;
   const folder = mkdtempSync(join(tmpdir(), 'gossip-raft-nats-'));
   const { connect } = fetched<Nats>('nats', 2, folder);
   const ports = await freePorts(2 * serverCount);
-  const servers = startServers(folder, ports);
+  const servers = startServers(folder, ports, syncsAlways);
   const connection = await connect({ port: ports[0], waitOnFirstConnect: true });
   const manager = await connection.jetstreamManager({ checkAPI: false });
   const settings = { name: stream, subjects: [stream], retention: 'workqueue' };
@@ -60,7 +64,7 @@ export async function startNats(): Promise<Peer | undefined> {
     return messages;
   };
   return {
-    name: `NATS ${version[0]} JetStream, 3 replicas, synced every two minutes`,
+    name: `NATS ${version[0]} JetStream, 3 replicas, synced ${syncsAlways ? 'always' : 'every two minutes'}`,
     add: async count => {
       await Promise.all(Array.from({ length: count }, () => jetstream.publish(stream, data)));
     },
@@ -79,14 +83,17 @@ export async function startNats(): Promise<Peer | undefined> {
   };
 }
 
-function startServers(folder: string, ports: readonly number[]) {
+function startServers(folder: string, ports: readonly number[], syncsAlways: boolean) {
   const places = Array.from({ length: serverCount }, (_, place) => place);
   const routes = places.map(place => `nats://127.0.0.1:${ports[serverCount + place]}`);
   return places.map(place => {
     const file = join(folder, `n${place}.json`);
     const configuration = {
       ...{ server_name: `n${place}`, host: '127.0.0.1', port: ports[place] },
-      jetstream: { store_dir: join(folder, `n${place}`) },
+      jetstream: {
+        store_dir: join(folder, `n${place}`),
+        ...(syncsAlways && { sync_interval: 'always' }),
+      },
       cluster: { name: 'bench', host: '127.0.0.1', port: ports[serverCount + place], routes },
     };
     writeFileSync(file, JSON.stringify(configuration));

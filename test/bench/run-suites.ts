@@ -4,7 +4,9 @@ import { runCounted } from './counted.ts';
 import { runEndurance } from './endurance.ts';
 import type { Result } from './figures.ts';
 import { runRestarts } from './restarts.ts';
+import { runStarts } from './starts.ts';
 import { type Suite, type SuiteName, suites } from './suites.ts';
+import { runWatches } from './watches.ts';
 
 /** One after the other; nothing else may run on the machine meanwhile. */
 export async function runSuites(
@@ -37,6 +39,10 @@ function runSuite(name: string, suite: Suite, bench: Bench): Promise<void> {
       return runLoads(name, suite.rows, bench);
     case 'counted':
       return runCounted(name, suite.rows, bench);
+    case 'watch':
+      return runWatches(name, suite.rows, bench);
+    case 'start':
+      return runStarts(name, suite.rows, bench);
     case 'restart':
       return runRestarts(name, suite.rows, bench);
     case 'endurance':

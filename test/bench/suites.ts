@@ -30,6 +30,12 @@ export type RestartRow = {
 /** Puts go on and on. */
 export type EnduranceRow = { readonly name: string; readonly seconds: number };
 
+/** So many watch the key that is written. */
+export type WatchRow = { readonly name: string; readonly watchers: number };
+
+/** A cluster that has just been started. */
+export type StartRow = { readonly name: string; readonly clients: number };
+
 export type Plot = {
   readonly type: 'ratios' | 'points' | 'percentiles';
   readonly title: string;
@@ -46,6 +52,8 @@ export type Suite = {
   | { readonly type: 'counted'; readonly rows: readonly CountedRow[] }
   | { readonly type: 'restart'; readonly rows: readonly RestartRow[] }
   | { readonly type: 'endurance'; readonly rows: readonly EnduranceRow[] }
+  | { readonly type: 'watch'; readonly rows: readonly WatchRow[] }
+  | { readonly type: 'start'; readonly rows: readonly StartRow[] }
 );
 
 const latencies = ['p50', 'p90', 'p99', 'p999', 'max'] as const;
@@ -145,6 +153,24 @@ export const suites = {
       { name: 'large: 1,000 of 64 KiB', objects: 1000, bytes: 65_536 },
       { name: '20,000 of 256 B, leader killed', objects: 20_000, bytes: 256, killsLeader: true },
     ],
+  },
+  watch: {
+    type: 'watch',
+    title: 'Watch fan-out',
+    about:
+      'One client writes a key of 256 B 100 times. Latencies count from sending a write until the last watcher has its event; then the next one is sent. Each watcher has an HTTP connection of its own, and all are read by one process on the same cores.',
+    tables: [['eventRate', 'p50', 'p90', 'max', 'cpu', 'clientServerCpu', 'clientServerMemory']],
+    plots: [{ type: 'points', title: 'Until all have heard of a write, ms', figures: ['p50'] }],
+    rows: [1, 100, 1000].map(watchers => ({ name: `${people(watchers)} watching`, watchers })),
+  },
+  start: {
+    type: 'start',
+    title: 'Cold, warm, and at rest',
+    about:
+      'A new cluster for each run: its first 10,000 puts of 256 B, 10,000 more after the warm-up, then ten seconds in which nobody asks anything.',
+    tables: [['firstRate', 'rate', 'firstShare', 'idleCpu']],
+    plots: [],
+    rows: [{ name: people(64), clients: 64 }],
   },
   restart: {
     type: 'restart',

@@ -19,7 +19,7 @@ test('under every load of the benchmark nothing is lost, doubled, made up or ref
   }
   const folder = mkdtempSync(join(tmpdir(), 'gossip-raft-report-'));
   t.teardown(() => rmSync(folder, { recursive: true }));
-  const names = ['smoke', 'sizes', 'restart', 'endurance'] as const;
+  const names = ['smoke', 'sizes', 'watch', 'start', 'restart', 'endurance'] as const;
   const results = await runSuites(names, { scale, runs: 1, beside: undefined });
   for (const { suite, row, runs, problem } of results) {
     t.is(problem, undefined, `${suite}: ${row}`);

@@ -1,0 +1,58 @@
+import { setTimeout as wait } from 'node:timers/promises';
+import { Owner } from '../fixtures/owner.ts';
+import { TestCluster } from '../fixtures/test-cluster.ts';
+import { aPut, type Bench, warmUp } from './bursts.ts';
+import type { Figures } from './figures.ts';
+import { type HttpLoad, sendAll } from './http-load.ts';
+import { cpuOfProcesses } from './job-peers.ts';
+import { requestsFor } from './own-side.ts';
+import type { StartRow } from './suites.ts';
+
+const firstPuts = 10_000;
+/** What a load has left to compile and to collect is done by then. */
+const settleMs = 2000;
+const restMs = 10_000;
+
+/** What a newcomer sees before V8 has compiled the program, and what it costs to do nothing. */
+export async function runStarts(
+  suite: string,
+  rows: readonly StartRow[],
+  bench: Bench,
+): Promise<void> {
+  for (const { name, clients } of rows) {
+    const load = { clients, count: Math.max(clients, Math.round(firstPuts * bench.scale)) };
+    const runs: Figures[] = [];
+    for (let run = 0; run < bench.runs; run += 1) runs.push(await startOnce(load, bench));
+    const command = `h2load -c${clients} -n${load.count}, as for posted objects`;
+    bench.done({ suite, row: name, side: 'gossip-raft', command, runs });
+  }
+}
+
+async function startOnce(load: HttpLoad, bench: Bench): Promise<Figures> {
+  const owner = new Owner();
+  try {
+    const cluster = await TestCluster.start(owner, { timing: 'default' });
+    const puts = requestsFor(aPut, cluster.url);
+    const firstRate = load.count / (await sendAll(puts, load)).seconds;
+    await warmUp(puts, bench);
+    const rate = load.count / (await sendAll(puts, load)).seconds;
+    return {
+      firstRate,
+      rate,
+      firstShare: firstRate / rate,
+      idleCpu: await idlePercent(cluster, bench),
+    };
+  } finally {
+    await owner.end();
+  }
+}
+
+/** Of a core, the mean of all servers. */
+async function idlePercent(cluster: TestCluster, { scale }: Bench): Promise<number> {
+  const servers = cluster.ids.map(id => cluster.process(id));
+  await wait(settleMs * scale);
+  const beforeUs = cpuOfProcesses(servers);
+  await wait(restMs * scale);
+  const usedMs = (cpuOfProcesses(servers) - beforeUs) / 1000 / servers.length;
+  return (100 * usedMs) / (restMs * scale);
+}
