@@ -101,11 +101,11 @@ export function newJobOf(body: NewJobBody, payload: PayloadReader, of = ''): New
     throw new RequestProblem('reservedId', detail, 'Choose another id, or leave it out.');
   }
   return {
-    ...workOf(body, payload, of),
     name: id,
     delayMs: body.delayMs ?? 0,
     startsAtMs: body.runAt ?? 0,
     after: after && { ids: after, ifDead },
+    ...workOf(body, payload, of),
   };
 }
 

@@ -111,7 +111,7 @@ export class ClusterDoor implements JobDoor {
       const { progress } = job.run;
       const payloadText = textOf(job.payload);
       const payload: unknown = JSON.parse(payloadText);
-      const told = { ...claimedJob(job), payload, payloadText };
+      const told = Object.assign(claimedJob(job), { payload, payloadText });
       return progress === undefined ? told : { ...told, progress: JSON.parse(textOf(progress)) };
     });
   }

@@ -31,14 +31,13 @@ export class Queue<Data = unknown> {
   /** All of them or none, up to 10,000. */
   addBulk(jobs: readonly NewJobOfQueue<Data>[]): Promise<readonly AddedJob[]> {
     return this.#door.add(
-      jobs.map(({ data = null, runAt, ...job }) => ({
-        ...job,
-        queue: this.name,
-        payload: data,
-        ...(runAt === undefined
-          ? {}
-          : { runAt: runAt instanceof Date ? runAt.toISOString() : runAt }),
-      })),
+      jobs.map(({ data = null, runAt, ...job }) =>
+        Object.assign(job, {
+          queue: this.name,
+          payload: data,
+          runAt: runAt instanceof Date ? runAt.toISOString() : runAt,
+        }),
+      ),
     );
   }
 
