@@ -5,6 +5,7 @@ import { ReadGate } from '../../src/host/read-gate.ts';
 import type { HostRefusal } from '../../src/host/refusal.ts';
 import { Requests } from '../../src/host/requests.ts';
 import type { Timers } from '../../src/host/surroundings.ts';
+import { leaseReadCases } from './lease-read-cases.ts';
 
 /** A follower whose leader tells it of ever more, and that applies nothing: its disk is full. */
 function stuckFollower() {
@@ -90,3 +91,5 @@ test('what must be shown is waited for, by so many at a time', t => {
   requests.advanced(100);
   t.deepEqual([answered, refused, timers.length], [10_000, 1, 0]);
 });
+
+for (const { title, play } of leaseReadCases) test(title, t => t.notThrows(play));

@@ -86,11 +86,7 @@ export const jobMutants: readonly Mutant[] = [
   ),
   jobMutant(
     'the lease of a job is judged by the clocks of people',
-    inFile(
-      life,
-      'leaseEndsAtMs: nowMs + leaseMs, timesOutAtMs',
-      'leaseEndsAtMs: draft.at.wallMs + leaseMs, timesOutAtMs',
-    ),
+    inFile(life, 'leaseEndsAtMs: nowMs + leaseMs,', 'leaseEndsAtMs: draft.at.wallMs + leaseMs,'),
   ),
   jobMutant(
     'a job that is claimed again still belongs to the old request',

@@ -44,6 +44,10 @@ export const shortcutMutants: readonly Mutant[] = [
     ),
   ),
   mutant(
+    'a read is answered although its lease has ended meanwhile',
+    inFile('host/read-gate.ts', 'if (leftMs <= 0) {', 'if (false) {'),
+  ),
+  mutant(
     'what is to be written through is only written',
     inFile(segment, 'file.writeThrough(', 'file.write('),
   ),

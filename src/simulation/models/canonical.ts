@@ -5,7 +5,8 @@ function sorted(_: string, value: unknown): unknown {
   if (typeof value !== 'object' || value === null || Array.isArray(value)) return value;
   const fields = value as Readonly<Record<string, unknown>>;
   const inOrder: Record<string, unknown> = {};
-  for (const name of Object.keys(fields).sort()) inOrder[name] = fields[name];
+  const names = Object.keys(fields).sort((a, b) => (a < b ? -1 : 1));
+  for (const name of names) inOrder[name] = fields[name];
   return inOrder;
 }
 

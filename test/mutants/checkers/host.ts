@@ -4,6 +4,7 @@ import { admissionCases } from '../../host/admission-cases.ts';
 import { expiryCases } from '../../host/expiry-cases.ts';
 import { jobDispatcherCases } from '../../host/job-dispatcher-cases.ts';
 import { leaseKeeperCases } from '../../host/lease-keeper-cases.ts';
+import { leaseReadCases } from '../../host/lease-read-cases.ts';
 import { levelCases } from '../../host/level-cases.ts';
 import { schedulerCases } from '../../host/scheduler-cases.ts';
 import { upgradingCases } from '../../host/upgrading-cases.ts';
@@ -11,6 +12,7 @@ import type { Checker } from '../checkers.ts';
 
 /** What a server does beside the core. */
 export const checkers: readonly Checker[] = [
+  { name: 'reads by lease', rooms: ['host'], run: () => brokenCase(leaseReadCases) },
   { name: 'agents', rooms: ['agent'], run: () => brokenCase(agentCases) },
   {
     name: 'what a leader counts and decides alone',
