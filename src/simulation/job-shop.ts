@@ -50,6 +50,7 @@ export class JobShop {
   readonly #said: Said[] = [];
   readonly #parts: readonly { start(): void; stop(): void }[];
   /** Adds jobs, or tidies up. */
+  readonly #speaker: SimulatedClient;
   readonly #other: SimulatedClient;
   #isClosed = false;
 
@@ -79,6 +80,7 @@ export class JobShop {
     const clientOf = (of: number, task: (name: string) => Write | undefined): SimulatedClient =>
       new SimulatedClient(100 + 10 * place + of, servers, around, task);
     const speaker = clientOf(0, () => this.#settling());
+    this.#speaker = speaker;
     this.#other = clientOf(1, name => {
       if (!isMoody) return this.#tidying();
       return this.#isClosed ? this.#unscheduling() : this.#adding(name);
@@ -209,7 +211,7 @@ export class JobShop {
     const [left] = open();
     demand(left === undefined, `liveness: a job does not come to rest: ${JSON.stringify(left)}`);
     this.#around.marks.note('all jobs at rest');
-    await this.#demandSilence(runUntil);
+    await rest.#demandSilence(runUntil, patienceMs);
     const isServed = !rest.#desk.hasForgotten(5 * electionTimeoutMs);
     demand(isServed, 'liveness: a worker that waits is forgotten');
     rest.stop();
@@ -218,7 +220,7 @@ export class JobShop {
     for (const { process } of this.#servers) process?.judgeJobs();
   }
 
-  async #demandSilence(runUntil: RunUntil): Promise<void> {
+  async #demandSilence(runUntil: RunUntil, patienceMs: number): Promise<void> {
     const { options, oracle, now, marks } = this.#around;
     const { electionTimeoutMs } = options.timings;
     const termOf = (): number | undefined => newestLeader(this.#servers)?.term;
@@ -229,6 +231,8 @@ export class JobShop {
     const isSurplus = (job: JobRecord): boolean => isAtRest(job) && job.dueAtMs < job.expiresAtMs;
     const { chronicle } = oracle;
     if (jobsIn(chronicle.newest).some(isSurplus)) await runUntil(now() + 1.5 * readableMs);
+    // Answers are lost by chance, also three in a row: each time the same write comes again.
+    await runUntil(now() + patienceMs, () => !this.#speaker.isWriting && !this.#other.isWriting);
     const { committedCount } = oracle;
     const term = termOf();
     await runUntil(now() + 10 * electionTimeoutMs);

@@ -78,6 +78,11 @@ export class SimulatedClient {
     this.#timeoutMs = around.options.clients.timeoutMs;
   }
 
+  /** It has a write without an answer, which it will send again. */
+  get isWriting(): boolean {
+    return this.#outstanding !== undefined;
+  }
+
   start(): void {
     this.#after(this.#around.options.clients.pauseMs * this.#random.next(), () => this.#next());
   }

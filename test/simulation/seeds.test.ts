@@ -46,6 +46,7 @@ const onceFailed = [
   6691, // as above: its log had diverged, and every round trip was longer than a heartbeat
   3288, // four of seven, linked as a chain and all needed, took their support from each other for ever
   1064, // patient workers used up their leases, and a job came to rest too late
+  9205, // a worker's last word, whose answers were lost, was repeated while silence was demanded
   510_934, // clients got past the door with commands that the cluster did not know yet
 ];
 
