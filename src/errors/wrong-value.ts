@@ -26,7 +26,7 @@ export function checkedBy<Shape extends z.ZodType>(
   value: unknown,
   { placeOf, noun }: ValueWording,
 ): CheckedValue<z.output<Shape>> {
-  // Zod adds `async` to a copy of these, which costs more than a small check unless it is there.
+  // Zod spreads these options and adds `async`, which is slow unless the field exists already.
   const options = { error: (issue: RawIssue) => expectationOf(issue, noun), async: false };
   const result = shape.safeParse(value, options);
   if (result.success) return { type: 'right', value: result.data };

@@ -57,10 +57,12 @@ export function finderOf(
     return { route, method: route.method.toUpperCase(), start, hasName: name !== undefined };
   });
   return ({ method, url = '' }) => {
-    const found = patterns.find(one => one.method === method && url.startsWith(one.start));
+    const found = patterns.find(
+      one => one.method === method && (one.hasName ? url.startsWith(one.start) : url === one.start),
+    );
     if (found === undefined) return undefined;
     const { route, start, hasName } = found;
-    if (!hasName) return url === start ? { route, captures: [] } : undefined;
+    if (!hasName) return { route, captures: [] };
     const queryAt = url.indexOf('?');
     const name = url.slice(start.length, queryAt < 0 ? url.length : queryAt);
     return name !== '' && plainUrl.test(url) ? { route, captures: [name] } : undefined;

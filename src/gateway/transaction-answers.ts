@@ -15,7 +15,7 @@ function outcomeOf(asked: OperationBody, answer: Answer | undefined): object {
     case 'put': {
       const { item, previous } = answerTo('keys.put', answer);
       const before = previous === undefined ? null : itemBody(previous);
-      return asked.prev ? { ...standing(item), prev: before } : standing(item);
+      return asked.prev ? Object.assign(standing(item), { prev: before }) : standing(item);
     }
     case 'delete': {
       const { deleted, previous } = answerTo('keys.delete', answer);
@@ -62,7 +62,7 @@ function outcomeOf(asked: OperationBody, answer: Answer | undefined): object {
 }
 
 const standing = (item: Item): object =>
-  item.lease === undefined ? versionsBody(item) : { ...versionsBody(item), lease: item.lease };
+  Object.assign(versionsBody(item), item.lease === undefined ? undefined : { lease: item.lease });
 
 const heldBody = ({
   token,

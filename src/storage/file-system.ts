@@ -77,7 +77,7 @@ async function writeAll(handle: FileHandle, buffer: Uint8Array, offset: number):
  * The same file with O_DSYNC, whatever has become of its name; undefined where that cannot be had.
  * Only on Linux: on macOS such a write ends in the drive's cache, which `datasync` flushes.
  */
-async function reopenSyncing({ fd }: FileHandle): Promise<FileHandle | undefined> {
+async function reopenWithDsync({ fd }: FileHandle): Promise<FileHandle | undefined> {
   if (process.platform !== 'linux') return undefined;
   const flags = fs.constants.O_WRONLY | fs.constants.O_DSYNC;
   return await open(`/proc/self/fd/${fd}`, flags).catch(() => undefined);
@@ -85,7 +85,7 @@ async function reopenSyncing({ fd }: FileHandle): Promise<FileHandle | undefined
 
 class NodeLogFile implements LogFile {
   readonly #handle: FileHandle;
-  #syncing: Promise<FileHandle | undefined> | undefined;
+  #dsyncHandle: Promise<FileHandle | undefined> | undefined;
 
   constructor(handle: FileHandle) {
     this.#handle = handle;
@@ -96,10 +96,10 @@ class NodeLogFile implements LogFile {
   }
 
   async writeThrough(buffer: Uint8Array, offset: number): Promise<void> {
-    this.#syncing ??= reopenSyncing(this.#handle);
-    const syncing = await this.#syncing;
-    await writeAll(syncing ?? this.#handle, buffer, offset);
-    if (syncing === undefined) await syncOnce(this);
+    this.#dsyncHandle ??= reopenWithDsync(this.#handle);
+    const dsyncHandle = await this.#dsyncHandle;
+    await writeAll(dsyncHandle ?? this.#handle, buffer, offset);
+    if (dsyncHandle === undefined) await syncOnce(this);
   }
 
   async read(buffer: Uint8Array, offset: number): Promise<number> {
@@ -130,8 +130,8 @@ class NodeLogFile implements LogFile {
   }
 
   async close(): Promise<void> {
-    const syncing = await this.#syncing;
-    await Promise.all([this.#handle.close(), syncing?.close()]);
+    const dsyncHandle = await this.#dsyncHandle;
+    await Promise.all([this.#handle.close(), dsyncHandle?.close()]);
   }
 }
 

@@ -36,7 +36,7 @@ export type LogFiles = {
 export type Damage = { readonly path: string; readonly why: string };
 
 /** Full files differ a little in size. */
-const spareRoom = 1.1;
+const growthFactor = 1.1;
 
 /** Reads all files in order, cuts off a torn write, and compares them with the floor. */
 export async function readLogFiles(
@@ -66,7 +66,7 @@ class Reading implements LogFiles {
   readonly #firstIndexes: readonly number[];
   readonly #snapshotIndex: number;
   #lastEntryBytes = 0;
-  #room = Buffer.alloc(0);
+  #scratch = Buffer.alloc(0);
 
   constructor(options: ReadOptions, floor: LogFloor | undefined, opened: Set<LogFile>) {
     this.#options = options;
@@ -94,7 +94,7 @@ class Reading implements LogFiles {
         this.above.push(path);
       }
     }
-    this.#room = Buffer.alloc(0);
+    this.#scratch = Buffer.alloc(0);
   }
 
   #pathOf(firstIndex: number): string {
@@ -123,8 +123,8 @@ class Reading implements LogFiles {
     this.#opened.add(file);
     const nextFirstIndex = this.#firstIndexes[this.#firstIndexes.indexOf(firstIndex) + 1];
     const isKnown = this.#floor && firstIndex <= this.#floor.newestFirstIndex;
-    const room = (sizeBytes: number): Buffer => this.#roomFor(sizeBytes);
-    const how = { firstIndex, directoryId, nextFirstIndex, isKnown, room };
+    const bufferFor = (sizeBytes: number): Buffer => this.#bufferFor(sizeBytes);
+    const how = { firstIndex, directoryId, nextFirstIndex, isKnown, bufferFor };
     const { segment, ending } = await scanSegment(file, path, how, entry => this.#take(entry));
     this.tail.copyFrom(firstIndex);
     if (ending.type === 'damaged') this.damage = { path, why: ending.why };
@@ -142,10 +142,10 @@ class Reading implements LogFiles {
   }
 
   /** The same memory for all files: each 64 MiB of new buffers makes V8 look at its whole heap. */
-  #roomFor(sizeBytes: number): Buffer {
-    if (sizeBytes > this.#room.length)
-      this.#room = Buffer.allocUnsafeSlow(Math.ceil(spareRoom * sizeBytes));
-    return this.#room.subarray(0, sizeBytes);
+  #bufferFor(sizeBytes: number): Buffer {
+    if (sizeBytes > this.#scratch.length)
+      this.#scratch = Buffer.allocUnsafeSlow(Math.ceil(growthFactor * sizeBytes));
+    return this.#scratch.subarray(0, sizeBytes);
   }
 
   async #close(file: LogFile): Promise<void> {

@@ -36,7 +36,7 @@ type ScanOptions = {
   /** Something in it may have been acknowledged; undefined: the directory is too old to tell. */
   readonly isKnown: boolean | undefined;
   /** Memory to read it into, of just that size. The entries handed out are views of it. */
-  readonly room: (sizeBytes: number) => Buffer;
+  readonly bufferFor: (sizeBytes: number) => Buffer;
 };
 
 /** Reads a whole segment and hands out its entries in order. */
@@ -46,7 +46,7 @@ export async function scanSegment(
   options: ScanOptions,
   onEntry: (entry: Entry) => void,
 ): Promise<Scan> {
-  const content = options.room(await file.sizeBytes());
+  const content = options.bufferFor(await file.sizeBytes());
   content.fill(0, await file.read(content, 0));
   const segment = newSegment(file, path, options.firstIndex, content.length);
   if (!hasSoundHeader(content, path, options)) {

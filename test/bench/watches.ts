@@ -50,12 +50,15 @@ class Audience {
     this.size += 1;
   }
 
-  /** Resolves when all have heard of the next write. */
-  async hearsNext(): Promise<void> {
+  /** Resolves when all have heard of the next write, with that moment. */
+  async hearsNext(): Promise<number> {
     this.#revision += 1;
     this.#heardCount = 0;
-    await once(this.#events, 'all', { signal: AbortSignal.timeout(patienceMs) });
+    await once(this.#events, 'all', { signal: AbortSignal.timeout(patienceMs) }).catch(() => {
+      this.#problem ??= `${this.#heardCount} of ${this.size} have heard of ${this.#revision}`;
+    });
     if (this.#problem !== undefined) throw new Error(this.#problem);
+    return performance.now();
   }
 }
 
@@ -72,7 +75,9 @@ export async function runWatches(
     const audience = new Audience(cluster.url, owner);
     const count = Math.max(2, Math.round(writesPerRun * bench.scale));
     for (const { name, watchers } of rows) {
-      while (audience.size < watchers * bench.scale) await audience.add();
+      // One more at least, whatever the scale.
+      do await audience.add();
+      while (audience.size < watchers * bench.scale);
       const runs: Figures[] = [];
       for (let run = 0; run <= bench.runs; run += 1)
         runs.push(await writeAll(cluster, audience, count));
@@ -85,6 +90,11 @@ export async function runWatches(
   }
 }
 
+async function write(cluster: TestCluster): Promise<void> {
+  const { status } = await cluster.send('PUT', '/v1/kv/watched', value);
+  if (status >= 300) throw new Error(`a write: ${status}`);
+}
+
 async function writeAll(cluster: TestCluster, audience: Audience, count: number): Promise<Figures> {
   const cpuUs = (...ids: string[]): number => cpuOfProcesses(ids.map(id => cluster.process(id)));
   const [serversBeforeUs, doorBeforeUs] = [cpuUs(...cluster.ids), cpuUs('client')];
@@ -92,8 +102,8 @@ async function writeAll(cluster: TestCluster, audience: Audience, count: number)
   const startedAt = performance.now();
   for (let place = 0; place < count; place += 1) {
     const sentAt = performance.now();
-    await Promise.all([audience.hearsNext(), cluster.send('PUT', '/v1/kv/watched', value)]);
-    microseconds[place] = 1000 * (performance.now() - sentAt);
+    const [heardAt] = await Promise.all([audience.hearsNext(), write(cluster)]);
+    microseconds[place] = 1000 * (heardAt - sentAt);
   }
   const clientServerCpu = (cpuUs('client') - doorBeforeUs) / count;
   return {

@@ -21,7 +21,7 @@ import { type KeysState, usualLimits } from './state.ts';
 
 const keyShape = byteString();
 
-/** By hand, for a snapshot has a million of them. */
+/** By hand: a million records share a few content types, each of which is kept once. */
 const recordShape: Shape<KeyRecord> = {
   write: (writer: ByteWriter, record: KeyRecord): void => {
     keyShape.write(writer, record.value);

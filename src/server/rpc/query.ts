@@ -46,9 +46,9 @@ export async function findAnswer(
   const consistency = writeConsistency(found.warrant.consistency);
   const view = viewAt(context, found.index);
   return () => {
-    const fields = encodeAnswer(name, answer);
+    const bytes = encodeAnswer(name, answer);
     return {
-      answer: written<WireAnswer>({ fields, view, consistency, leaseRemainingMs, staleMs }),
+      answer: written<WireAnswer>({ fields: bytes, view, consistency, leaseRemainingMs, staleMs }),
     };
   };
 }
