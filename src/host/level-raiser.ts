@@ -65,7 +65,10 @@ export class LevelRaiser {
   #commonLevel(): number {
     const { host, applyLoop } = this.#context;
     const view = host.view();
-    const cluster = { isBeginning: isUntouched(applyLoop.state) };
+    // After a restart the state is untouched, too, until the log has been applied again.
+    const isCurrent =
+      view.commit.term === view.term && applyLoop.state.appliedIndex >= view.commit.index;
+    const cluster = { isBeginning: isCurrent && isUntouched(applyLoop.state) };
     let level = view.identity.commandLevel;
     while (level > applyLoop.state.level && view.membersBelow(level, cluster).length > 0)
       level -= 1;

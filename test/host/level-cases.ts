@@ -10,7 +10,7 @@ import { alone, only } from '../fixtures/commands.ts';
 /** A leader that understands level 3, of a cluster that may use level 1, and what it raises. */
 function leader(levels: Readonly<Record<string, number>>) {
   const state = createReplicatedState();
-  const world = { role: 'leader', levels, isBusy: false };
+  const world = { role: 'leader', levels, isBusy: false, commit: { term: 2, index: 0 } };
   const raised: number[] = [];
   const applied: (() => void)[] = [];
   let timers: (() => void)[] = [];
@@ -21,6 +21,8 @@ function leader(levels: Readonly<Record<string, number>>) {
       now: () => 1000,
       view: () => ({
         role: world.role,
+        term: 2,
+        commit: world.commit,
         stamp: () => undefined,
         identity: { commandLevel: 3 },
         membersBelow: (level: number, { isBeginning = false } = {}) =>
@@ -101,6 +103,18 @@ export const levelCases: readonly Case[] = [
       world.levels = { n0: 3, n1: 3, n2: 0 };
       advance();
       assert.deepEqual(raised, [2]);
+    },
+  },
+  {
+    title: 'a leader that has yet to apply its log does not take the cluster for one that begins',
+    play: () => {
+      const { advance, state, world, raised } = leader({ n0: 3, n1: 3, n2: 0 });
+      state.appliedIndex = 1;
+      world.commit = { term: 1, index: 1 };
+      advance();
+      world.commit = { term: 2, index: 6 };
+      advance();
+      assert.deepEqual(raised, []);
     },
   },
   {

@@ -103,6 +103,10 @@ export const keeperMutants: readonly Mutant[] = [
     inFile(raiser, '      this.#lookLater();\n      return;', '      return;'),
   ),
   mutant(
+    'a leader that replays its log takes the cluster for a new one',
+    inFile(raiser, 'isCurrent && isUntouched', 'isUntouched'),
+  ),
+  mutant(
     'who does not lead raises the level',
     inFile(
       raiser,
