@@ -86,7 +86,7 @@ test('the same request under a key adds once, and has the same answer', async t 
   app.log.wallMs += 2000;
   const again = await add();
   t.deepEqual(again.body, first.body);
-  t.is(again.headers.getHeader('idempotent-replayed'), 'true');
+  t.is(again.headers.get('idempotent-replayed'), 'true');
   t.is(((await app.get('/v1/jobs')).body['jobs'] as unknown[]).length, 1);
 });
 
