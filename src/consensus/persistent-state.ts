@@ -27,7 +27,7 @@ export type Remembered = {
   readonly knownBoots: readonly KnownBoot[];
   /** Known to be committed, and durable here; maybe more is. Never removed. */
   readonly committed: Position | undefined;
-  /** Where entries were removed last: the first of them, with the term of the last of them. */
+  /** Where entries were removed last: the first of them, with the latest term that was removed. */
   readonly removedFrom: Position | undefined;
 };
 

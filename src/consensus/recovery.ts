@@ -82,7 +82,13 @@ export function compareWithEarlier(replica: Replica, turn: Turn, { durable }: Fa
 /** Remembers a removal before it happens, so that it is not taken for a loss later. */
 export function noteRemoval(replica: Replica, turn: Turn, fromIndex: LogIndex): void {
   const { term } = lastPosition(replica.log);
-  replica.recovery.removedFrom = { term, index: fromIndex };
+  const earlier = replica.recovery.removedFrom;
+  // The log has not reached the term of the last removal again: others may still know it as it was
+  // before that one. (Not always the smaller index: it would come to excuse the loss of anything.)
+  replica.recovery.removedFrom =
+    earlier !== undefined && earlier.term > term
+      ? { term: earlier.term, index: Math.min(earlier.index, fromIndex) as LogIndex }
+      : { term, index: fromIndex };
   turn.effects.push({ type: 'remember', what: { removedFrom: replica.recovery.removedFrom } });
 }
 

@@ -1,5 +1,6 @@
 import test from 'ava';
 import { noPosition } from '../../src/consensus/position.ts';
+import { noteRemoval } from '../../src/consensus/recovery.ts';
 import type { Replica } from '../../src/consensus/replica.ts';
 import type { Effect, Fact, Position, Term } from '../../src/consensus/types.ts';
 import {
@@ -152,6 +153,17 @@ test('what it has removed itself is not lost', t => {
   t.false(server.recovery.isRecovering);
   hear(server, 20, fact('n1', { term: 2, sequence: 2 }), earlier({ durable: at(2, 3) }));
   t.true(server.recovery.isRecovering, 'but what was written after that is');
+});
+
+test('a second removal, of older entries, does not turn the first one into a loss', t => {
+  const removing = (removedFrom: ReturnType<typeof at>) => {
+    const server = replica({ terms: [1, 2, 2], remembered: { removedFrom } });
+    noteRemoval(server, { now: server.bootedAt, effects: [], outbox: [] }, at(2, 3).index);
+    return server.recovery.removedFrom;
+  };
+  t.deepEqual(removing(at(3, 2)), at(3, 2));
+  t.deepEqual(removing(at(3, 4)), at(3, 3));
+  t.deepEqual(removing(at(1, 2)), at(2, 3), 'what was written since is not excused by it');
 });
 
 test('a removal is remembered before it happens', t => {

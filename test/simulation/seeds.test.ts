@@ -48,6 +48,7 @@ const onceFailed = [
   1064, // patient workers used up their leases, and a job came to rest too late
   9205, // a worker's last word, whose answers were lost, was repeated while silence was demanded
   10_130, // a leader that replayed its log took the cluster for new, and outran an older member
+  19_769, // a second removal made a server forget the first, and take that for a loss of its log
   510_934, // clients got past the door with commands that the cluster did not know yet
 ];
 
