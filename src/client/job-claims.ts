@@ -13,14 +13,12 @@ import type { WorkStream } from './work-stream.ts';
 
 export type ClaimedJob = QueryAnswer<'jobs.claimed'>['jobs'][number];
 /** What a worker has got; nothing, when there was nothing for it in time. */
-export type Claim = { readonly id: string; readonly jobs: readonly ClaimedJob[] };
+export type Claim = { readonly jobs: readonly ClaimedJob[] };
 
 /** So long a leader may take to say what somebody has got who waits no longer. */
 const settlingMs = 3000;
 const releaseTimeoutMs = 10_000;
 const abandonedMax = 10_000;
-/** More do not get lost with a stream that breaks. */
-const receivedMax = 1000;
 
 type Want = {
   readonly taker: TakerWanting;
@@ -36,8 +34,6 @@ export class JobClaims {
   readonly #wants = new Map<string, Want>();
   /** Nobody waits for them any more; if they have got something, it goes back. */
   readonly #abandoned = new Map<string, TakerWanting>();
-  /** The newest that have reached their workers. */
-  readonly #received = new Set<string>();
   #stream: WorkStream | undefined;
 
   constructor(client: ClusterClient) {
@@ -51,8 +47,8 @@ export class JobClaims {
 
   /**
    * Waits until there is something to do, or the time is over, or nobody wants it any more
-   * (`signal`). Whoever gets jobs calls `received` once its worker has them, or `giveBack`. Rejects
-   * with a ClusterError when nobody can tell what it has got.
+   * (`signal`). Whoever cannot pass the jobs on to their worker calls `giveBack`. Rejects with a
+   * ClusterError when nobody can tell what it has got.
    */
   claim(
     wanted: Omit<TakerWanting, 'id'>,
@@ -75,26 +71,13 @@ export class JobClaims {
     return claimed.finally(() => signal.removeEventListener('abort', giveUp));
   }
 
-  /**
-   * The worker has its jobs. That may be lost with the stream, and the leader would give them to
-   * somebody else while they are worked on: so the next stream begins with it.
-   */
-  received({ id }: Claim): void {
-    this.#received.add(id);
-    const [oldest = ''] = this.#received;
-    if (this.#received.size > receivedMax) this.#received.delete(oldest);
-    this.#stream?.send({ received: id });
-  }
-
-  /** It never got them: the next worker does, at once. */
+  /** The worker never got them: the next one does, at once. */
   async giveBack(claim: Claim): Promise<void> {
     const words = claim.jobs.map(job => {
       return { type: 'release', id: idOf(job), token: job.run.token } as const;
     });
     const operation = { op: 'jobs.settle', words: words.slice(0, jobsPerClaimMax) } as const;
     await this.#client.transact(only(operation), { timeoutMs: releaseTimeoutMs });
-    // The leader has nothing more to see to.
-    this.received(claim);
   }
 
   close(): void {
@@ -111,7 +94,6 @@ export class JobClaims {
   }
 
   #tellAll(): void {
-    for (const id of this.#received) this.#stream?.send({ received: id });
     for (const { taker, isSettling } of this.#wants.values()) {
       this.#want(taker);
       if (isSettling) this.#stream?.send({ settle: taker.id });
@@ -145,7 +127,7 @@ export class JobClaims {
     clearTimeout(want?.timer);
     try {
       const read = (): QueryAnswer<'jobs.claimed'> => decodeAnswer('jobs.claimed', bytes ?? none);
-      const claim = { id, jobs: bytes === undefined ? [] : understood(read).jobs };
+      const claim = { jobs: bytes === undefined ? [] : understood(read).jobs };
       if (want !== undefined) want.resolve(claim);
       else if (this.#abandoned.delete(id) && claim.jobs.length > 0) {
         this.giveBack(claim).catch(() => undefined);

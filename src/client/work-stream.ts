@@ -4,7 +4,7 @@ import type { WorkRequest } from '../transport/generated/gossipraft/WorkRequest.
 import type { LeaderFinder } from './leader-finder.ts';
 import type { ServerDirectory } from './server-directory.ts';
 
-export type WorkWord = Pick<WorkRequest, 'want' | 'settle' | 'received'>;
+export type WorkWord = Pick<WorkRequest, 'want' | 'settle'>;
 export type WorkListener = {
   /** A leader listens, which knows nothing of who waits here: it is told anew. */
   opened(): void;

@@ -12,8 +12,6 @@ import { WaitingWorkers, type Want } from './waiting-workers.ts';
 
 /** A leader that takes no proposals now is asked again then. */
 const retryMs = 100;
-/** Who has lost its connection may come back so soon, and go on waiting. */
-const returnMs = 2000;
 /** When this many wait, the next one is sent away. */
 const waitingMax = 100_000;
 
@@ -32,9 +30,10 @@ export type Desk = {
   want(taker: TakerWanting): void;
   /** It waits no longer: it is told what it has got by now, or that it is nothing. */
   settle(id: string): void;
-  /** The worker has its jobs, and answers for them from now on. */
-  received(id: string): void;
-  /** Nobody is there any more. What was on its way to workers goes back, unless they come again. */
+  /**
+   * Nobody is there any more. Jobs that were sent stay with their workers until their leases end:
+   * a worker that never got them looks the same as one that is cut off and works on them.
+   */
   close(): void;
 };
 
@@ -56,8 +55,6 @@ export class JobDispatcher {
   readonly #promised = new Map<string, Waiter>();
   /** Requests that wait no longer than for what is on its way. */
   readonly #settling = new Set<string>();
-  /** Told, and not yet known to have reached the worker. */
-  readonly #unreceived = new Map<string, Opened>();
   /** What they have got is on its way back. */
   readonly #returning = new Set<string>();
   readonly #desks = new Set<Opened>();
@@ -103,7 +100,6 @@ export class JobDispatcher {
     return {
       want: taker => this.#want(taker, desk),
       settle: id => this.#settle(id),
-      received: id => this.#unreceived.delete(id),
       close: () => this.#close(desk),
     };
   }
@@ -185,12 +181,6 @@ export class JobDispatcher {
     desk.isClosed = true;
     this.#desks.delete(desk);
     for (const want of this.#waiting.all()) if (want.desk === desk) this.#waiting.remove(want);
-    const open = [...this.#unreceived].filter(([, holder]) => holder === desk);
-    if (open.length === 0) return;
-    this.#context.timers.after(returnMs, () => {
-      const lost = open.filter(([id]) => this.#unreceived.get(id) === desk);
-      this.#giveBack(lost.map(([id]) => id));
-    });
   }
 
   get #state(): JobsState {
@@ -297,44 +287,29 @@ export class JobDispatcher {
     this.#settling.delete(id);
     this.#waiting.remove(want);
     const { desk } = want;
-    if (desk.isClosed) this.#giveBack([id]);
-    else {
-      this.#unreceived.set(id, desk);
-      desk.listener.handed(id);
-    }
+    if (desk.isClosed) this.#giveBack(id);
+    else desk.listener.handed(id);
     return true;
   }
 
-  /** They never reached a worker: the next one gets them at once. */
-  #giveBack(ids: readonly string[]): void {
+  /** The jobs of this request were never sent: the next worker gets them at once. */
+  #giveBack(id: string): void {
     const { requests, host } = this.#context;
-    for (const id of ids) this.#unreceived.delete(id);
-    const words = ids
-      .flatMap(id => this.#state.table.claimed(id))
+    if (host.view().role !== 'leader') return;
+    const words = this.#state.table
+      .claimed(id)
       .map(job => ({ type: 'release', id: idOf(job), token: job.run.token }) as const);
-    if (words.length === 0 || host.view().role !== 'leader') return;
-    const payloads: Uint8Array[] = [];
-    for (let from = 0; from < words.length; from += jobsPerClaimMax) {
-      const some = words.slice(from, from + jobsPerClaimMax);
-      payloads.push(commandOf({ op: 'jobs.settle', words: some }));
-    }
-    for (const id of ids) this.#returning.add(id);
-    let left = payloads.length;
-    requests.propose(payloads, answer => {
-      // They are taken or refused together, and applied in their order.
-      left -= 1;
-      if (left > 0) return;
-      if (answer.type !== 'appended') this.#returned(ids);
-      else requests.appliedAt(answer.position, isApplied => isApplied && this.#returned(ids));
+    this.#returning.add(id);
+    requests.propose([commandOf({ op: 'jobs.settle', words })], answer => {
+      if (answer.type !== 'appended') this.#returned(id);
+      else requests.appliedAt(answer.position, isApplied => isApplied && this.#returned(id));
     });
   }
 
-  #returned(ids: readonly string[]): void {
-    for (const id of ids) {
-      this.#returning.delete(id);
-      // It may be back, and have them still: the leader could propose nothing.
-      this.#handIfClaimed(id);
-    }
+  #returned(id: string): void {
+    this.#returning.delete(id);
+    // It may be back, and have them still: the leader could propose nothing.
+    this.#handIfClaimed(id);
   }
 
   #deposed(leader: NodeId | undefined): void {
@@ -344,7 +319,6 @@ export class JobDispatcher {
     this.#waiting.clear();
     this.#promised.clear();
     this.#settling.clear();
-    this.#unreceived.clear();
     this.#returning.clear();
     for (const desk of desks) {
       desk.isClosed = true;

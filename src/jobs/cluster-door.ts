@@ -106,7 +106,6 @@ export class ClusterDoor implements JobDoor {
     options: { readonly waitMs: number; readonly signal: AbortSignal },
   ): Promise<readonly HandedJob[]> {
     const claim = await this.#claims.claim({ worker, queues, max, leaseMs }, options);
-    if (claim.jobs.length > 0) this.#claims.received(claim);
     return claim.jobs.map(job => {
       const { progress } = job.run;
       const payloadText = textOf(job.payload);

@@ -132,7 +132,6 @@ export class ServerDoor {
     return {
       want: taker => process.live(() => desk.want(taker)),
       settle: id => process.live(() => desk.settle(id)),
-      received: id => process.live(() => desk.received(id)),
       close: () => process.live(() => desk.close()),
     };
   }

@@ -24,8 +24,6 @@ export class SimulatedDesk {
   readonly #random: Random;
   readonly #breaks: number;
   readonly #wants = new Map<string, Want>();
-  /** Of the jobs of these requests the leader may not know yet that they have arrived. */
-  readonly #received: string[] = [];
   #stream: Stream | undefined;
   #isStopped = false;
 
@@ -108,7 +106,6 @@ export class SimulatedDesk {
       desk.close();
     };
     this.#stream = { server, life: server.life, desk: { ...desk, close } };
-    for (const id of this.#received) this.#later(() => desk.received(id));
     for (const want of this.#wants.values()) this.#ask(this.#stream, want);
   }
 
@@ -121,8 +118,6 @@ export class SimulatedDesk {
     const want = this.#wants.get(id);
     this.#wants.delete(id);
     this.#around.oracle.chronicle.jobs.received(jobs.map(({ run }) => run.token));
-    this.#received.push(id);
-    this.#later(() => this.#stream?.desk.received(id));
     want?.got(jobs);
   }
 

@@ -24,8 +24,6 @@ const seen = { server: 'n0', term: 1, appliedIndex: 1, consistency: 'lease' };
 /** The client server over a log of its own, without servers and sockets. */
 export class JobsApp {
   readonly log = new LogOn();
-  /** Requests of workers that have got their jobs. */
-  readonly received: string[] = [];
   readonly errors: Error[] = [];
   readonly listener: RequestListener;
   readonly #watches = new Set<Watch>();
@@ -50,7 +48,6 @@ export class JobsApp {
       claims: {
         waitingCount: 0,
         claim: async (wanted: Omit<TakerWanting, 'id'>) => this.#claim(wanted),
-        received: ({ id }: { readonly id: string }) => this.received.push(id),
       },
       metrics: { begin: () => () => undefined },
       turnstile: openTurnstile,

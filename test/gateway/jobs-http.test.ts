@@ -229,12 +229,3 @@ test('who waits for a job is answered as soon as it is at rest, by one watch for
   t.like(await app.get(`/v1/jobs/${one.id}?wait=60`), { body: { state: 'done' } });
   t.is((await app.get('/v1/jobs/nobody?wait=60')).status, 404);
 });
-
-test('jobs count as received when the answer has been written', async t => {
-  const app = new JobsApp();
-  await claim(app);
-  t.deepEqual(app.received, []);
-  await app.post('/v1/jobs', { payload: 1 });
-  await claim(app);
-  t.is(app.received.length, 1);
-});

@@ -242,24 +242,19 @@ export const jobDispatcherCases: readonly Case[] = [
     },
   },
   {
-    title: 'jobs that have not reached their worker go to the next one, and the others stay',
+    title: 'jobs that were sent stay with their worker when its connection breaks',
     play: () => {
       const { open, add, commit, told, wait } = leader();
       const desk = open();
-      for (const id of ['a', 'b', 'c']) desk.want(taker(id));
-      add('1', '2', '3');
+      desk.want(taker('a'));
+      add('1');
       commit();
-      desk.received('a');
       desk.close();
-      const again = open('again ');
-      again.want(taker('c'));
-      wait(1999);
+      open().want(taker('b'));
+      wait(20_000);
       commit();
-      again.want(taker('d'));
-      assert.deepEqual(told, ['a: 1', 'b: 2', 'c: 3', 'again c: 3']);
-      wait(2000);
-      commit();
-      assert.deepEqual(told.slice(4), ['again d: 2']);
+      open('again ').want(taker('a'));
+      assert.deepEqual(told, ['a: 1', 'again a: 1']);
     },
   },
   {

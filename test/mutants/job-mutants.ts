@@ -114,7 +114,7 @@ export const jobMutants: readonly Mutant[] = [
   ),
   mutant(
     'jobs that have not reached their worker stay with it until its lease ends',
-    inFile(dispatcher, '      this.#giveBack(lost.map(([id]) => id));\n', ''),
+    inFile(dispatcher, 'if (desk.isClosed) this.#giveBack(id);', 'if (desk.isClosed) return true;'),
   ),
   mutant(
     'whoever comes back is told of jobs that are on their way to the next one',
@@ -130,7 +130,12 @@ export const jobMutants: readonly Mutant[] = [
   ),
   mutant(
     'jobs are taken from workers that have them when a connection breaks',
-    inFile(dispatcher, 'this.#unreceived.delete(id),\n', 'undefined,\n'),
+    inFile(
+      dispatcher,
+      'else desk.listener.handed(id);',
+      `else desk.listener.handed(id);
+    this.#context.timers.after(2000, () => desk.isClosed && this.#giveBack(id));`,
+    ),
   ),
   mutant(
     'jobs that are on their way to somebody are promised to the next one as well',

@@ -49,6 +49,7 @@ const onceFailed = [
   9205, // a worker's last word, whose answers were lost, was repeated while silence was demanded
   10_130, // a leader that replayed its log took the cluster for new, and outran an older member
   19_769, // a second removal made a server forget the first, and take that for a loss of its log
+  20_706, // a worker's receipt was lost with its connection, and the leader took its job away
   510_934, // clients got past the door with commands that the cluster did not know yet
 ];
 

@@ -45,7 +45,8 @@ const claim = route({
   method: 'post',
   path: '/v1/jobs/claim',
   body: jsonBody(claimShape, '{"worker":"w1","queues":["mail"],"waitMs":30000}'),
-  ifUnknown: 'Claim again: what did not reach you goes to the next worker by itself.',
+  ifUnknown:
+    'Claim again: what did not reach you is taken back, at the latest when its lease ends.',
   async answer(ctx, { claims }, { body: { waitMs, leaseMs, ...wanted } }) {
     const signal = goneWith(ctx, waitMs);
     const claim = await claims.claim({ ...wanted, leaseMs }, { waitMs, signal });
@@ -61,7 +62,6 @@ function handOver({ res }: Exchange, claims: JobClaims, claim: Claim): void {
     // When that fails, their leases see to it.
     if (!res.writableFinished) claims.giveBack(claim).catch(() => undefined);
   };
-  res.once('finish', () => claims.received(claim));
   if (res.closed) giveBack();
   else res.once('close', giveBack);
 }

@@ -68,7 +68,7 @@ function openDesk(context: ServerContext, call: Call, end: (ended: Refused) => v
 }
 
 /** Tells what is wrong with a request that cannot be understood. */
-function obey(desk: Desk, { want, settle, received }: WorkRequest): string | undefined {
+function obey(desk: Desk, { want, settle }: WorkRequest): string | undefined {
   try {
     if (want !== undefined) desk.want(decode(takerShape, want));
   } catch (error) {
@@ -76,7 +76,6 @@ function obey(desk: Desk, { want, settle, received }: WorkRequest): string | und
     return error.message;
   }
   if (settle !== undefined) desk.settle(settle);
-  if (received !== undefined) desk.received(received);
   return undefined;
 }
 
