@@ -1,13 +1,15 @@
 import { livingVoters } from './living-voters.ts';
 import { isQuorum } from './quorum.ts';
-import type { Replica } from './replica.ts';
+import { isLinkUp, type Replica } from './replica.ts';
 import { becomeFollower } from './roles.ts';
 import { later } from './time.ts';
 import type { Turn } from './turn.ts';
-import type { NodeId } from './types.ts';
+import type { Fact, MonotonicMs, NodeId } from './types.ts';
 
 /** Of one large entry on a slow link nothing is seen before all of it has arrived. */
 const slowestBytesPerMs = 100;
+/** A follower opens a stream, finds the common entry, gets a batch, and reports it. */
+const roundTripsPerPull = 4;
 
 /**
  * A leader whose rounds are heard, and whose entries reach nobody, would lead for ever and commit
@@ -30,9 +32,22 @@ export function considerGivingUp(replica: Replica, turn: Turn): void {
   // What is written meanwhile may be on its way in the same batch.
   const batchBytes = Math.min(leadership.uncommittedBytes, replica.limits.batchMaxBytes);
   const patienceMs =
-    1.5 * timings.electionTimeoutMs + Math.max(oldest.bytes, batchBytes) / slowestBytesPerMs;
+    timings.electionTimeoutMs +
+    pullTimeMs(replica, others, turn.now) +
+    Math.max(oldest.bytes, batchBytes) / slowestBytesPerMs;
   const isNeeded = !isQuorum(replica.config, new Set<NodeId>(others.map(({ owner }) => owner)));
   if (isNeeded || turn.now - leadership.progressAt <= patienceMs) return;
   becomeFollower(replica, turn, 'fruitless');
   election.deadline = later(turn.now, 2 * timings.electionTimeoutMs);
+}
+
+/**
+ * What the farthest voter needs to pull anew: at most half an election timeout, and all of that if
+ * it is heard only through others, for it has to find a detour.
+ */
+function pullTimeMs(replica: Replica, voters: readonly Fact[], now: MonotonicMs): number {
+  const maxMs = replica.timings.electionTimeoutMs / 2;
+  if (voters.some(({ owner }) => !isLinkUp(replica, owner, now))) return maxMs;
+  const roundTripsMs = voters.map(({ owner }) => replica.peers.get(owner)?.roundTripMs ?? 0);
+  return Math.min(maxMs, roundTripsPerPull * Math.max(0, ...roundTripsMs));
 }

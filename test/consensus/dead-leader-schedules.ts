@@ -252,6 +252,12 @@ export const deadLeaderSchedules: readonly Demand[] = [
     },
   },
   {
+    title: 'it gives up sooner where all are near, and not where they are far',
+    holds: () =>
+      leadInVain({ roundTripMs: 5 }).endedAtMs <= 2400 &&
+      leadInVain({ roundTripMs: 300 }).endedAtMs === leadInVain({}).endedAtMs,
+  },
+  {
     title: 'it goes on while one of the others still catches up',
     holds: () => leadInVain({ isCatchingUp: true }).server.role === 'leader',
   },
@@ -270,7 +276,13 @@ export const deadLeaderSchedules: readonly Demand[] = [
 ];
 
 /** n0 leads from 1000 on, and its rounds are heard; when it leads no more, or until 6000. */
-function leadInVain({ others = ['n1', 'n2'], isCatchingUp = false, bytes = 10, base = at(0, 0) }): {
+function leadInVain({
+  others = ['n1', 'n2'],
+  isCatchingUp = false,
+  bytes = 10,
+  base = at(0, 0),
+  roundTripMs = Number.POSITIVE_INFINITY,
+}): {
   readonly server: Replica;
   readonly endedAtMs: number;
 } {
@@ -280,6 +292,8 @@ function leadInVain({ others = ['n1', 'n2'], isCatchingUp = false, bytes = 10, b
   const hold = (id: string, nowMs: number, durable: Position): void => {
     const seen = { term, round: server.leadership?.round ?? 0 };
     hear(server, nowMs, fact(id, { term, sequence: nowMs, leader: nodeId('n0'), seen, durable }));
+    const link = { roundTripMs, confirmedAt: nowMs - roundTripMs };
+    if (Number.isFinite(roundTripMs)) Object.assign(server.peers.get(nodeId(id)) ?? {}, link);
   };
   hold('n1', 1001, at(term, 2));
   const proposals = [{ id: 1, payload: new Uint8Array(bytes) }];

@@ -97,6 +97,10 @@ export const silenceMutants: readonly Mutant[] = [
     inFile(fruitless, 'isNeeded || ', 'isNeeded || replica.leader || '),
   ),
   mutant(
+    'a leader gives distant voters no more time than near ones',
+    inFile(fruitless, 'roundTripsPerPull = 4', 'roundTripsPerPull = 0'),
+  ),
+  mutant(
     'a leader gives up while a voter catches up',
     inFile(fruitless, '!isWaiting || heldIndexes !== leadership.heldIndexes', '!isWaiting'),
   ),
