@@ -1,11 +1,11 @@
 import { assert } from '../assert.ts';
-import { holds, lastPosition } from './log.ts';
+import { holds, lastPosition, positionAt } from './log.ts';
 import { comparePositions } from './position.ts';
 import { isQuorum, votersOf } from './quorum.ts';
 import type { Replica } from './replica.ts';
 import { becomeFollower } from './roles.ts';
 import { type Turn, tell } from './turn.ts';
-import type { Fact, HeartbeatReply, LogIndex, NodeId, Position } from './types.ts';
+import type { Fact, HeartbeatReply, LogIndex, NodeId, Position, Term } from './types.ts';
 
 /*
  * A server that has lost a part of the log that it acknowledged. Its acknowledgement may have
@@ -82,12 +82,16 @@ export function compareWithEarlier(replica: Replica, turn: Turn, { durable }: Fa
 /** Remembers a removal before it happens, so that it is not taken for a loss later. */
 export function noteRemoval(replica: Replica, turn: Turn, fromIndex: LogIndex): void {
   const { term } = lastPosition(replica.log);
+  const kept = positionAt(replica.log, fromIndex - 1);
   const earlier = replica.recovery.removedFrom;
-  // The log has not reached the term of the last removal again: others may still know it as it was
-  // before that one. (Not always the smaller index: it would come to excuse the loss of anything.)
+  // While what is kept is older than what was removed before, an old report of that would look like
+  // a loss: the record covers both. Only then, or its index could only fall, and hide real losses.
   replica.recovery.removedFrom =
-    earlier !== undefined && earlier.term > term
-      ? { term: earlier.term, index: Math.min(earlier.index, fromIndex) as LogIndex }
+    earlier !== undefined && earlier.term > kept.term
+      ? {
+          term: Math.max(earlier.term, term) as Term,
+          index: Math.min(earlier.index, fromIndex) as LogIndex,
+        }
       : { term, index: fromIndex };
   turn.effects.push({ type: 'remember', what: { removedFrom: replica.recovery.removedFrom } });
 }

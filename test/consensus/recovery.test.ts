@@ -166,6 +166,12 @@ test('a second removal, of older entries, does not turn the first one into a los
   t.deepEqual(removing(at(1, 2)), at(2, 3), 'what was written since is not excused by it');
 });
 
+test('nor does a removal of newer entries that leaves only older ones', t => {
+  const server = replica({ terms: [1, 2, 2, 4], remembered: { removedFrom: at(3, 2) } });
+  noteRemoval(server, { now: server.bootedAt, effects: [], outbox: [] }, at(4, 4).index);
+  t.deepEqual(server.recovery.removedFrom, at(4, 2));
+});
+
 test('a removal is remembered before it happens', t => {
   const server = replica({ terms: [1, 2, 2] });
   hear(server, 10, fact('n1', { term: 3, role: 'leader', leader: nodeId('n1') }));
