@@ -6,7 +6,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { connect, Queue, Worker } from '../../src/jobs/index.ts';
 import { freePorts } from '../fixtures/free-ports.ts';
-import { Owner } from '../fixtures/owner.ts';
+import type { Owner } from '../fixtures/owner.ts';
 import { TestCluster } from '../fixtures/test-cluster.ts';
 
 /** A queue of jobs that can be measured: ours, and those beside which people look at it. */
@@ -18,7 +18,6 @@ export type Peer = {
   work(slots: number, begun: () => void): () => Promise<void>;
   /** CPU of all its servers, in microseconds. */
   cpuUs(): number;
-  stop(): Promise<void>;
 };
 
 export const payload = 'x'.repeat(254);
@@ -32,11 +31,14 @@ export const cpuOfProcesses = (children: readonly Pick<ChildProcess, 'pid'>[]): 
   }, 0);
 
 /** Three servers; every answer is on the disks of two. */
-export async function startOurs(): Promise<Peer> {
-  const owner = new Owner();
+export async function startOurs(owner: Owner): Promise<Peer> {
   const cluster = await TestCluster.start(owner, { timing: 'default' });
   const client = connect({ config: join(cluster.folder, 'client.json') });
   const queue = new Queue(client, 'bench');
+  owner.teardown(() => {
+    queue.close();
+    client.close();
+  });
   return {
     name: 'gossip-raft, 3 servers',
     add: async count => {
@@ -48,12 +50,22 @@ export async function startOurs(): Promise<Peer> {
       return () => worker.close();
     },
     cpuUs: () => cpuOfProcesses(cluster.ids.map(id => cluster.process(id))),
-    stop: async () => {
-      queue.close();
-      client.close();
-      await owner.end();
-    },
   };
+}
+
+/** For a peer's library and data; it is removed in the end. */
+export function folderOf(owner: Owner): string {
+  const folder = mkdtempSync(join(tmpdir(), 'gossip-raft-peer-'));
+  owner.teardown(() => rmSync(folder, { recursive: true }));
+  return folder;
+}
+
+export function killWith(owner: Owner, server: ChildProcess): void {
+  const ended = once(server, 'exit');
+  owner.teardown(async () => {
+    server.kill('SIGKILL');
+    await ended;
+  });
 }
 
 /** The library of a peer: no dependency of ours, it is fetched for the comparison alone. */
@@ -82,18 +94,20 @@ type BullMq = {
 };
 
 /** BullMQ on one Redis that syncs every write; undefined where there is no `redis-server`. */
-export async function startBullMq(): Promise<Peer | undefined> {
+export async function startBullMq(owner: Owner): Promise<Peer | undefined> {
   if (spawnSync('redis-server', ['--version']).status !== 0) return undefined;
-  const folder = mkdtempSync(join(tmpdir(), 'gossip-raft-bullmq-'));
+  const folder = folderOf(owner);
   const bullmq = fetched<BullMq>('bullmq', 5, folder);
   const [port = 0] = await freePorts(1);
   const durable = ['--appendonly', 'yes', '--appendfsync', 'always', '--save', ''];
   const redis = spawn('redis-server', ['--port', String(port), '--dir', folder, ...durable], {
     stdio: ['ignore', 'pipe', 'ignore'],
   });
+  killWith(owner, redis);
   await once(redis.stdout, 'data');
   const connection = { host: '127.0.0.1', port, maxRetriesPerRequest: null };
   const queue = new bullmq.Queue('bench', { connection });
+  owner.teardown(() => queue.close());
   const jobs = (count: number) =>
     Array.from({ length: count }, () => ({
       ...{ name: 'work', data: payload },
@@ -110,12 +124,5 @@ export async function startBullMq(): Promise<Peer | undefined> {
       return () => worker.close();
     },
     cpuUs: () => cpuOfProcesses([redis]),
-    stop: async () => {
-      await queue.close();
-      const ended = once(redis, 'exit');
-      redis.kill();
-      await ended;
-      rmSync(folder, { recursive: true });
-    },
   };
 }

@@ -1,4 +1,5 @@
 import { setTimeout as wait } from 'node:timers/promises';
+import { Owner } from '../fixtures/owner.ts';
 import { type Peer, startBullMq, startOurs } from './job-peers.ts';
 import { median } from './measured.ts';
 import { startNats } from './nats-peer.ts';
@@ -117,11 +118,12 @@ const others = [
 const print = (text: string): void => void process.stdout.write(`${text}\n`);
 
 export async function benchJobs(): Promise<void> {
+  const owner = new Owner();
   const peers: Peer[] = [];
   try {
-    peers.push(await startOurs());
+    peers.push(await startOurs(owner));
     for (const [name, start] of others) {
-      const peer = await start();
+      const peer = await start(owner);
       if (peer === undefined) print(`without ${name}, which is not here`);
       else peers.push(peer);
     }
@@ -144,6 +146,6 @@ export async function benchJobs(): Promise<void> {
       print(`| ${work.what} | ${cells.join(' | ')} |`);
     }
   } finally {
-    for (const peer of peers) await peer.stop();
+    await owner.end();
   }
 }

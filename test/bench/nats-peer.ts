@@ -1,11 +1,10 @@
 import { spawn, spawnSync } from 'node:child_process';
-import { once } from 'node:events';
-import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
-import { tmpdir } from 'node:os';
+import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { freePorts } from '../fixtures/free-ports.ts';
+import type { Owner } from '../fixtures/owner.ts';
 import { until } from '../fixtures/until.ts';
-import { cpuOfProcesses, fetched, type Peer, payload } from './job-peers.ts';
+import { cpuOfProcesses, fetched, folderOf, killWith, type Peer, payload } from './job-peers.ts';
 
 /* A queue of work in NATS JetStream: three servers, each of which has everything on its disk. */
 
@@ -31,18 +30,20 @@ const [stream, workers] = ['bench', 'workers'];
 const data = Buffer.from(payload);
 
 /** Undefined where there is no `nats-server`. */
-export async function startNats(): Promise<Peer | undefined> {
+export async function startNats(owner: Owner): Promise<Peer | undefined> {
   const version = /v(\d+)\.(\d+)[\d.]*/.exec(
     spawnSync('nats-server', ['--version']).stdout?.toString() ?? '',
   );
   if (version === null) return undefined;
   // Before 2.10 it cannot sync every write, and promises less than we do.
   const syncsAlways = Number(version[1]) > 2 || Number(version[2]) >= 10;
-  const folder = mkdtempSync(join(tmpdir(), 'gossip-raft-nats-'));
+  const folder = folderOf(owner);
   const { connect } = fetched<Nats>('nats', 2, folder);
   const ports = await freePorts(2 * serverCount);
   const servers = startServers(folder, ports, syncsAlways);
-  const connection = await connect({ port: ports[0], waitOnFirstConnect: true });
+  for (const server of servers) killWith(owner, server);
+  const connection = await until('NATS', () => connect({ port: ports[0] }).catch(() => undefined));
+  owner.teardown(() => connection.close());
   const manager = await connection.jetstreamManager({ checkAPI: false });
   const settings = { name: stream, subjects: [stream], retention: 'workqueue' };
   const isMade = (making: Promise<unknown>) => making.then(() => true).catch(() => false);
@@ -73,13 +74,6 @@ export async function startNats(): Promise<Peer | undefined> {
       return async () => void (await (await working).close());
     },
     cpuUs: () => cpuOfProcesses(servers),
-    stop: async () => {
-      await connection.close();
-      const ended = servers.map(server => once(server, 'exit'));
-      for (const server of servers) server.kill('SIGKILL');
-      await Promise.all(ended);
-      rmSync(folder, { recursive: true });
-    },
   };
 }
 
