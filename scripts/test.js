@@ -1,16 +1,39 @@
 /*
- * All tests, or those that are named. First come those that keep the whole machine busy or ask it to
- * be in time, one file after the other; then all others, two files at once.
+ * All tests, or those that are named. End-to-end tests ask the machine to be in time, so they run
+ * one file after the other. They mostly wait, and the simulator, which knows no real time, takes
+ * what they leave of the cores. Then come the planted bugs, and all others, two files at once.
  */
-import { spawnSync } from 'node:child_process';
+import { spawn } from 'node:child_process';
+import { once } from 'node:events';
+import { constants, setPriority } from 'node:os';
+import { text } from 'node:stream/consumers';
 
-const alone = ['test/e2e/**', 'test/mutants/**', 'test/simulation/seeds.test.ts'];
+const endToEnd = 'test/e2e/**';
+const seeds = 'test/simulation/seeds.test.ts';
+const mutants = 'test/mutants/**';
+const others = ['**', ...[endToEnd, seeds, mutants].map(pattern => `!${pattern}`)];
+
+/** A failure stops nothing: what comes after it is worth knowing of, too. */
+async function awaitEnd(child) {
+  const [code] = await once(child, 'close');
+  if (code !== 0) process.exitCode = 1;
+}
+
+const run = (...words) => awaitEnd(spawn('ava', words, { stdio: 'inherit' }));
+
+/** At the lowest priority. Resolves with its output, which would be mixed with the others'. */
+async function runInBackground(pattern) {
+  const child = spawn('ava', [pattern], { stdio: ['ignore', 'pipe', 'inherit'] });
+  setPriority(child.pid, constants.priority.PRIORITY_LOW);
+  const [output] = await Promise.all([text(child.stdout), awaitEnd(child)]);
+  return output;
+}
+
 const named = process.argv.slice(2);
-
-const runs =
-  named.length > 0
-    ? [named]
-    : [alone, ['--concurrency', '2', '**', ...alone.map(pattern => `!${pattern}`)]];
-// The second run is worth knowing of when the first has failed, too.
-const codes = runs.map(run => spawnSync('ava', run, { stdio: 'inherit' }).status ?? 1);
-process.exitCode = Math.max(...codes);
+if (named.length > 0) await run(...named);
+else {
+  const [simulated] = await Promise.all([runInBackground(seeds), run(endToEnd)]);
+  await new Promise(resolve => process.stdout.write(simulated, resolve));
+  await run(mutants);
+  await run('--concurrency', '2', ...others);
+}

@@ -144,7 +144,8 @@ const mustHaveMet = [
 test.serial(
   'two thousand seeds of misfortune violate nothing, and the cluster recovers from each',
   async t => {
-    t.timeout(1_200_000);
+    // It gets only the CPU that the end-to-end tests leave.
+    t.timeout(2_400_000);
     const totals = createTotals();
     const startedAt = performance.now();
     const failed: string[] = [];
