@@ -14,6 +14,7 @@ export const contentType = z
   .max(typeMaxLength, { error: `expected a content type of at most ${typeMaxLength} characters` })
   .regex(inHeader, { error: 'expected a content type as it stands in a header' });
 
+/** The same rules without the cost of a schema: every read and write of a key asks. */
 export const isContentType = (type: string): boolean =>
   type.length <= typeMaxLength && inHeader.test(type);
 

@@ -49,8 +49,9 @@ export class JobShop {
   readonly #desk: SimulatedDesk;
   readonly #said: Said[] = [];
   readonly #parts: readonly { start(): void; stop(): void }[];
-  /** Adds jobs, or tidies up. */
+  /** Passes on what the workers say of their jobs. */
   readonly #speaker: SimulatedClient;
+  /** Adds jobs, or tidies up. */
   readonly #other: SimulatedClient;
   #isClosed = false;
 
@@ -79,14 +80,13 @@ export class JobShop {
     );
     const clientOf = (of: number, task: (name: string) => Write | undefined): SimulatedClient =>
       new SimulatedClient(100 + 10 * place + of, servers, around, task);
-    const speaker = clientOf(0, () => this.#settling());
-    this.#speaker = speaker;
+    this.#speaker = clientOf(0, () => this.#settling());
     this.#other = clientOf(1, name => {
       if (!isMoody) return this.#tidying();
       return this.#isClosed ? this.#unscheduling() : this.#adding(name);
     });
-    if (!isMoody) for (const client of [speaker, this.#other]) client.calmDown();
-    this.#parts = [this.#desk, ...workers, speaker];
+    if (!isMoody) for (const client of [this.#speaker, this.#other]) client.calmDown();
+    this.#parts = [this.#desk, ...workers, this.#speaker];
   }
 
   start(): void {

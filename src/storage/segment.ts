@@ -47,7 +47,7 @@ export type Segment = {
   endOffset: number;
   /** Up to here the file is filled with records or zeros. */
   filledBytes: number;
-  /** Nothing was written to the file that is not known to be on the disk. */
+  /** Everything written so far is on the disk. */
   isSynced: boolean;
   lastCrc: number;
   readonly checkpoints: SegmentMark[];
