@@ -1,8 +1,9 @@
 import { randomUUID } from 'node:crypto';
+import { EventEmitter, once } from 'node:events';
 import { encode } from '../codec/shape.ts';
 import { ClusterError } from '../errors/cluster-error.ts';
 import { idOf } from '../machines/jobs/job.ts';
-import { jobsPerClaimMax, type TakerWanting, takerShape } from '../machines/jobs/working.ts';
+import { type TakerWanting, takerShape } from '../machines/jobs/working.ts';
 import type { QueryAnswer } from '../machines/machines.ts';
 import { decodeAnswer } from '../machines/query.ts';
 import { only } from '../machines/transaction.ts';
@@ -13,18 +14,24 @@ import type { WorkStream } from './work-stream.ts';
 
 export type ClaimedJob = QueryAnswer<'jobs.claimed'>['jobs'][number];
 /** What a worker has got; nothing, when there was nothing for it in time. */
-export type Claim = { readonly jobs: readonly ClaimedJob[] };
+export type Claim = readonly ClaimedJob[];
 
 /** So long a leader may take to say what somebody has got who waits no longer. */
 const settlingMs = 3000;
 const releaseTimeoutMs = 10_000;
 const abandonedMax = 10_000;
 
+type Word =
+  | { readonly type: 'release' }
+  | { readonly type: 'heartbeat'; readonly progress: undefined };
+
 type Want = {
   readonly taker: TakerWanting;
-  readonly resolve: (claim: Claim) => void;
+  readonly resolve: (claim: Claim | Promise<Claim>) => void;
   readonly reject: (error: ClusterError) => void;
   isSettling: boolean;
+  /** Its answer may have been lost with an earlier stream. */
+  isRepeated: boolean;
   timer: NodeJS.Timeout;
 };
 
@@ -34,7 +41,12 @@ export class JobClaims {
   readonly #wants = new Map<string, Want>();
   /** Nobody waits for them any more; if they have got something, it goes back. */
   readonly #abandoned = new Map<string, TakerWanting>();
+  /** Says `answered` whenever the leader has. */
+  readonly #events = new EventEmitter();
   #stream: WorkStream | undefined;
+  #wasOpen = false;
+  #isClosing = false;
+  #unansweredCount = 0;
 
   constructor(client: ClusterClient) {
     this.#client = client;
@@ -54,11 +66,19 @@ export class JobClaims {
     wanted: Omit<TakerWanting, 'id'>,
     { waitMs, signal }: { readonly waitMs: number; readonly signal: AbortSignal },
   ): Promise<Claim> {
+    if (this.#isClosing) return Promise.reject(closedError());
     const taker = { ...wanted, id: randomUUID() };
     const giveUp = (): void => this.#settle(taker.id);
     const claimed = new Promise<Claim>((resolve, reject) => {
       const timer = setTimeout(giveUp, waitMs);
-      this.#wants.set(taker.id, { taker, resolve, reject, isSettling: false, timer });
+      this.#wants.set(taker.id, {
+        taker,
+        resolve,
+        reject,
+        isSettling: false,
+        isRepeated: false,
+        timer,
+      });
       signal.addEventListener('abort', giveUp);
       this.#stream ??= this.#client.openWork({
         opened: () => this.#tellAll(),
@@ -72,21 +92,36 @@ export class JobClaims {
   }
 
   /** The worker never got them: the next one does, at once. */
-  async giveBack(claim: Claim): Promise<void> {
-    const words = claim.jobs.map(job => {
-      return { type: 'release', id: idOf(job), token: job.run.token } as const;
-    });
-    const operation = { op: 'jobs.settle', words: words.slice(0, jobsPerClaimMax) } as const;
-    await this.#client.transact(only(operation), { timeoutMs: releaseTimeoutMs });
+  giveBack(claim: Claim): void {
+    // When that fails, their leases see to it.
+    this.#say({ type: 'release' }, claim, releaseTimeoutMs).catch(() => undefined);
   }
 
+  /**
+   * Like `close`, but first gives back the jobs that are on their way here, for at most so long.
+   * They would wait for the end of their leases, and lose an attempt without having run.
+   */
+  async drain(timeoutMs: number): Promise<void> {
+    this.#dismissAll();
+    const signal = AbortSignal.timeout(timeoutMs);
+    while (this.#abandoned.size + this.#unansweredCount > 0 && !signal.aborted) {
+      await once(this.#events, 'answered', { signal }).catch(() => undefined);
+    }
+    this.close();
+  }
+
+  /** All who wait, or come later, are rejected at once. */
   close(): void {
     this.#stream?.close();
-    for (const { timer, reject } of this.#wants.values()) {
-      clearTimeout(timer);
-      reject(closedError());
+    this.#dismissAll();
+  }
+
+  #dismissAll(): void {
+    this.#isClosing = true;
+    for (const want of this.#wants.values()) {
+      this.#abandon(want, closedError());
+      this.#stream?.send({ settle: want.taker.id });
     }
-    this.#wants.clear();
   }
 
   #want(taker: TakerWanting): void {
@@ -94,10 +129,12 @@ export class JobClaims {
   }
 
   #tellAll(): void {
-    for (const { taker, isSettling } of this.#wants.values()) {
-      this.#want(taker);
-      if (isSettling) this.#stream?.send({ settle: taker.id });
+    for (const want of this.#wants.values()) {
+      want.isRepeated = this.#wasOpen;
+      this.#want(want.taker);
+      if (want.isSettling) this.#stream?.send({ settle: want.taker.id });
     }
+    this.#wasOpen = true;
     for (const taker of this.#abandoned.values()) {
       this.#want(taker);
       this.#stream?.send({ settle: taker.id });
@@ -109,16 +146,16 @@ export class JobClaims {
     if (want === undefined || want.isSettling) return;
     want.isSettling = true;
     clearTimeout(want.timer);
-    want.timer = setTimeout(() => this.#abandon(id, want), settlingMs);
+    want.timer = setTimeout(() => this.#abandon(want, noAnswerError()), settlingMs);
     this.#stream?.send({ settle: id });
   }
 
-  /** Nobody can say what it has got. */
-  #abandon(id: string, { taker, reject }: Want): void {
-    this.#wants.delete(id);
+  #abandon({ taker, timer, reject }: Want, error: ClusterError): void {
+    clearTimeout(timer);
+    this.#wants.delete(taker.id);
     // Of more than these, the leases of the jobs see to it that they are done.
-    if (this.#abandoned.size < abandonedMax) this.#abandoned.set(id, taker);
-    reject(new ClusterError('noLeader', 'no leader has said in time whether there are jobs'));
+    if (this.#abandoned.size < abandonedMax) this.#abandoned.set(taker.id, taker);
+    reject(error);
   }
 
   #replied(id: string, bytes: Uint8Array | undefined): void {
@@ -127,16 +164,48 @@ export class JobClaims {
     clearTimeout(want?.timer);
     try {
       const read = (): QueryAnswer<'jobs.claimed'> => decodeAnswer('jobs.claimed', bytes ?? none);
-      const claim = { jobs: bytes === undefined ? [] : understood(read).jobs };
-      if (want !== undefined) want.resolve(claim);
-      else if (this.#abandoned.delete(id) && claim.jobs.length > 0) {
-        this.giveBack(claim).catch(() => undefined);
-      }
+      const claim = bytes === undefined ? [] : understood(read).jobs;
+      if (want !== undefined) want.resolve(want.isRepeated ? this.#renew(claim) : claim);
+      else if (this.#abandoned.delete(id)) this.giveBack(claim);
     } catch (error) {
       if (!(error instanceof ClusterError)) throw error;
       want?.reject(error);
     }
+    this.#events.emit('answered');
+  }
+
+  /**
+   * A worker counts a lease from the arrival of its job. Of one that was handed out before a cut of
+   * 25 s it would trust in 30 s, and have 5. Resolves with the jobs that it still holds.
+   */
+  async #renew(claim: Claim): Promise<Claim> {
+    try {
+      return await this.#say({ type: 'heartbeat', progress: undefined }, claim, settlingMs);
+    } catch (error) {
+      this.giveBack(claim);
+      throw error;
+    }
+  }
+
+  /** Says the same of all jobs; resolves with those of which it was accepted. */
+  async #say(word: Word, claim: Claim, timeoutMs: number): Promise<Claim> {
+    if (claim.length === 0) return claim;
+    const words = claim.map(job => ({ id: idOf(job), token: job.run.token, ...word }));
+    this.#unansweredCount += 1;
+    try {
+      const transaction = only({ op: 'jobs.settle', words });
+      const { result } = await this.#client.transact(transaction, { timeoutMs });
+      const [answer] = result.type === 'aborted' ? [] : result.answers;
+      const outcomes = answer?.op === 'jobs.settle' ? answer.outcomes : [];
+      return claim.filter((_, place) => outcomes[place]?.type === 'accepted');
+    } finally {
+      this.#unansweredCount -= 1;
+      this.#events.emit('answered');
+    }
   }
 }
+
+const noAnswerError = (): ClusterError =>
+  new ClusterError('noLeader', 'no leader has said in time whether there are jobs');
 
 const none = new Uint8Array(0);

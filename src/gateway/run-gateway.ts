@@ -91,11 +91,11 @@ export async function runGateway(options: GatewayOptions): Promise<RunningGatewa
   return {
     port: address.port,
     client,
-    stop: () => {
+    stop: async () => {
       unwatch();
       // Workers that wait ask another client server at once.
-      claims.close();
-      return stop(server, client);
+      await Promise.all([claims.drain(drainMs), close(server)]);
+      client.close();
     },
   };
 }
@@ -127,11 +127,10 @@ function listen(
   });
 }
 
-async function stop(server: Server, client: ClusterClient): Promise<void> {
+async function close(server: Server): Promise<void> {
   const closed = new Promise<void>(resolve => server.close(() => resolve()));
   server.closeIdleConnections();
   const timer = setTimeout(() => server.closeAllConnections(), drainMs);
   await closed;
   clearTimeout(timer);
-  client.close();
 }

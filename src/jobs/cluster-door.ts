@@ -106,7 +106,7 @@ export class ClusterDoor implements JobDoor {
     options: { readonly waitMs: number; readonly signal: AbortSignal },
   ): Promise<readonly HandedJob[]> {
     const claim = await this.#claims.claim({ worker, queues, max, leaseMs }, options);
-    return claim.jobs.map(job => {
+    return claim.map(job => {
       const { progress } = job.run;
       const payloadText = textOf(job.payload);
       const payload: unknown = JSON.parse(payloadText);

@@ -110,7 +110,7 @@ export class JobsApp {
     this.#claims += 1;
     const id = `claim ${this.#claims}`;
     this.log.tick([{ op: 'jobs.claim', takers: [{ ...wanted, id }] }]);
-    return this.#query('jobs.claimed', { claim: id });
+    return this.#query('jobs.claimed', { claim: id }).jobs;
   }
 }
 type Watch = { -readonly [Field in keyof JobsWatch]: JobsWatch[Field] };

@@ -5,7 +5,7 @@ import { applyEntry, createReplicatedState } from '../../src/machines/frame/repl
 import type { JobsState } from '../../src/machines/jobs/state.ts';
 import type { Operation } from '../../src/machines/machines.ts';
 import type { Case } from '../fixtures/cases.ts';
-import { alone, only } from '../fixtures/commands.ts';
+import { addingJob, alone, only } from '../fixtures/commands.ts';
 
 type Entry = { readonly term: number; readonly payload: Uint8Array };
 
@@ -83,7 +83,7 @@ function leader() {
       }),
     /** Somebody adds jobs, a command for each. */
     add(...payloads: string[]): void {
-      const commands = payloads.map(payload => transaction(adding(payload)));
+      const commands = payloads.map(payload => transaction(addingJob(payload)));
       dispatcher.propose(commands.map(encodeCommand), commands, () => undefined);
     },
     claims: (): number =>
@@ -104,23 +104,6 @@ function leader() {
     },
   };
 }
-
-const adding = (payload: string): Operation => ({
-  op: 'jobs.add',
-  jobs: [
-    {
-      ...{ name: undefined, queue: 'q', type: 't', payload: payload as never, priority: 500 },
-      ...{
-        delayMs: 0,
-        startsAtMs: 0,
-        ttlMs: undefined,
-        rules: undefined,
-        group: '',
-        after: undefined,
-      },
-    },
-  ],
-});
 
 const taker = (id: string, max = 1) => ({
   ...{ id, worker: `worker ${id}`, queues: ['q'], max, leaseMs: undefined },
@@ -266,7 +249,7 @@ export const jobDispatcherCases: readonly Case[] = [
       desk.want(taker('a'));
       append({
         ...{ type: 'tick', idempotencyMaxBytes: undefined },
-        operations: [adding('1'), { op: 'jobs.claim', takers: [taker('a')] }],
+        operations: [addingJob('1'), { op: 'jobs.claim', takers: [taker('a')] }],
       });
       commit();
       add('2');

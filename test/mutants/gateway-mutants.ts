@@ -5,6 +5,7 @@ const gatewayMutant = aimedAt('gateway');
 const host = 'gateway/known-host.ts';
 const page = 'client/journal-page.ts';
 const member = 'client/member-view.ts';
+const claims = 'client/job-claims.ts';
 const health = 'client/health.ts';
 const words = 'gateway/watch-words.ts';
 const idempotency = 'gateway/idempotency.ts';
@@ -122,5 +123,17 @@ export const gatewayMutants: readonly Mutant[] = [
   gatewayMutant(
     'what was there before is told to whoever did not ask',
     inFile(words, 'withPrevious ? { prev: before }', 'withPrevious || before ? { prev: before }'),
+  ),
+  gatewayMutant(
+    'a job on its way through a cut arrives with what is left of its lease',
+    inFile(claims, 'this.#wasOpen = true;', ''),
+  ),
+  gatewayMutant(
+    'a job on its way is delivered although its renewal was refused',
+    inFile(claims, "?.type === 'accepted'", ' !== undefined'),
+  ),
+  gatewayMutant(
+    'a job on its way to a client server that stops is left to its lease',
+    inFile(claims, 'this.#abandoned.size + this.#unansweredCount', 'this.#unansweredCount'),
   ),
 ];

@@ -50,17 +50,16 @@ const claim = route({
   async answer(ctx, { claims }, { body: { waitMs, leaseMs, ...wanted } }) {
     const signal = goneWith(ctx, waitMs);
     const claim = await claims.claim({ ...wanted, leaseMs }, { waitMs, signal });
-    if (claim.jobs.length > 0) handOver(ctx, claims, claim);
+    if (claim.length > 0) handOver(ctx, claims, claim);
     ctx.type = 'application/json';
-    ctx.body = `{"jobs":[${claim.jobs.map(claimedJobText).join(',')}]}`;
+    ctx.body = `{"jobs":[${claim.map(claimedJobText).join(',')}]}`;
   },
 });
 
 /** Who has hung up does not get them: the next worker does, at once. */
 function handOver({ res }: Exchange, claims: JobClaims, claim: Claim): void {
   const giveBack = (): void => {
-    // When that fails, their leases see to it.
-    if (!res.writableFinished) claims.giveBack(claim).catch(() => undefined);
+    if (!res.writableFinished) claims.giveBack(claim);
   };
   if (res.closed) giveBack();
   else res.once('close', giveBack);

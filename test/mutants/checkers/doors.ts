@@ -1,4 +1,5 @@
 import { flightCases } from '../../client/flight-cases.ts';
+import { jobClaimsCases } from '../../client/job-claims-cases.ts';
 import { brokenCase } from '../../fixtures/cases.ts';
 import { checkGateway } from '../../gateway/gateway-checks.ts';
 import type { Checker } from '../checkers.ts';
@@ -9,4 +10,5 @@ export const checkers: readonly Checker[] = [
   { name: 'files for people', focus: 'hands', run: checkHands },
   { name: 'decisions of the client server', focus: 'gateway', run: checkGateway },
   { name: 'two messages under way', focus: 'gateway', run: () => brokenCase(flightCases) },
+  { name: 'jobs on their way', focus: 'gateway', run: () => brokenCase(jobClaimsCases) },
 ];
