@@ -1,5 +1,6 @@
 import { randomUUID } from 'node:crypto';
 import { EventEmitter, once } from 'node:events';
+import { setTimeout as wait } from 'node:timers/promises';
 import { encode } from '../codec/shape.ts';
 import { ClusterError } from '../errors/cluster-error.ts';
 import { idOf } from '../machines/jobs/job.ts';
@@ -19,6 +20,7 @@ export type Claim = readonly ClaimedJob[];
 /** So long a leader may take to say what somebody has got who waits no longer. */
 const settlingMs = 3000;
 const releaseTimeoutMs = 10_000;
+const retryMs = 100;
 const abandonedMax = 10_000;
 
 type Word =
@@ -94,7 +96,7 @@ export class JobClaims {
   /** The worker never got them: the next one does, at once. */
   giveBack(claim: Claim): void {
     // When that fails, their leases see to it.
-    this.#say({ type: 'release' }, claim, releaseTimeoutMs).catch(() => undefined);
+    this.#track(this.#say({ type: 'release' }, claim, releaseTimeoutMs)).catch(() => undefined);
   }
 
   /**
@@ -102,7 +104,7 @@ export class JobClaims {
    * They would wait for the end of their leases, and lose an attempt without having run.
    */
   async drain(timeoutMs: number): Promise<void> {
-    this.#dismissAll();
+    this.dismissAll();
     const signal = AbortSignal.timeout(timeoutMs);
     while (this.#abandoned.size + this.#unansweredCount > 0 && !signal.aborted) {
       await once(this.#events, 'answered', { signal }).catch(() => undefined);
@@ -110,13 +112,13 @@ export class JobClaims {
     this.close();
   }
 
-  /** All who wait, or come later, are rejected at once. */
   close(): void {
     this.#stream?.close();
-    this.#dismissAll();
+    this.dismissAll();
   }
 
-  #dismissAll(): void {
+  /** All who wait, or come later, are rejected at once. */
+  dismissAll(): void {
     this.#isClosing = true;
     for (const want of this.#wants.values()) {
       this.#abandon(want, closedError());
@@ -165,7 +167,8 @@ export class JobClaims {
     try {
       const read = (): QueryAnswer<'jobs.claimed'> => decodeAnswer('jobs.claimed', bytes ?? none);
       const claim = bytes === undefined ? [] : understood(read).jobs;
-      if (want !== undefined) want.resolve(want.isRepeated ? this.#renew(claim) : claim);
+      if (want !== undefined)
+        want.resolve(want.isRepeated ? this.#track(this.#renew(claim)) : claim);
       else if (this.#abandoned.delete(id)) this.giveBack(claim);
     } catch (error) {
       if (!(error instanceof ClusterError)) throw error;
@@ -180,7 +183,9 @@ export class JobClaims {
    */
   async #renew(claim: Claim): Promise<Claim> {
     try {
-      return await this.#say({ type: 'heartbeat', progress: undefined }, claim, settlingMs);
+      const held = await this.#say({ type: 'heartbeat', progress: undefined }, claim, settlingMs);
+      if (this.#isClosing) throw closedError();
+      return held;
     } catch (error) {
       this.giveBack(claim);
       throw error;
@@ -190,18 +195,30 @@ export class JobClaims {
   /** Says the same of all jobs; resolves with those of which it was accepted. */
   async #say(word: Word, claim: Claim, timeoutMs: number): Promise<Claim> {
     if (claim.length === 0) return claim;
+    const deadlineMs = performance.now() + timeoutMs;
     const words = claim.map(job => ({ id: idOf(job), token: job.run.token, ...word }));
-    this.#unansweredCount += 1;
     try {
       const transaction = only({ op: 'jobs.settle', words });
       const { result } = await this.#client.transact(transaction, { timeoutMs });
       const [answer] = result.type === 'aborted' ? [] : result.answers;
       const outcomes = answer?.op === 'jobs.settle' ? answer.outcomes : [];
       return claim.filter((_, place) => outcomes[place]?.type === 'accepted');
-    } finally {
+    } catch (error) {
+      // Just after a cut the client may be full of the writes that have waited for its end.
+      const isFull = error instanceof ClusterError && error.code === 'overloaded';
+      if (!isFull || performance.now() + retryMs >= deadlineMs) throw error;
+      await wait(retryMs);
+      return this.#say(word, claim, Math.max(1, Math.floor(deadlineMs - performance.now())));
+    }
+  }
+
+  /** `drain` waits for it. */
+  #track(saying: Promise<Claim>): Promise<Claim> {
+    this.#unansweredCount += 1;
+    return saying.finally(() => {
       this.#unansweredCount -= 1;
       this.#events.emit('answered');
-    }
+    });
   }
 }
 

@@ -94,7 +94,9 @@ export async function runGateway(options: GatewayOptions): Promise<RunningGatewa
     stop: async () => {
       unwatch();
       // Workers that wait ask another client server at once.
-      await Promise.all([claims.drain(drainMs), close(server)]);
+      claims.dismissAll();
+      await close(server);
+      await claims.drain(drainMs);
       client.close();
     },
   };

@@ -4,6 +4,7 @@ import type { ClusterClient } from '../../src/client/cluster-client.ts';
 import { JobClaims } from '../../src/client/job-claims.ts';
 import type { WorkListener, WorkWord } from '../../src/client/work-stream.ts';
 import { decode } from '../../src/codec/shape.ts';
+import { ClusterError } from '../../src/errors/cluster-error.ts';
 import type { JobsState } from '../../src/machines/jobs/state.ts';
 import { takerShape } from '../../src/machines/jobs/working.ts';
 import { answerQuery, encodeAnswer } from '../../src/machines/query.ts';
@@ -16,7 +17,7 @@ const wanted = { worker: 'w', queues: ['q'], max: 1, leaseMs: 30_000 };
 const patient = { waitMs: 60_000, signal: new AbortController().signal };
 
 /** The leader has handed a job to a waiting worker; its reply has not arrived yet. */
-function jobOnItsWay() {
+function jobOnItsWay(refusals: ClusterError[] = []) {
   const log = new LogOn();
   log.open();
   const sent: WorkWord[] = [];
@@ -31,6 +32,7 @@ function jobOnItsWay() {
     },
     transact: async (transaction: Transaction) => {
       await nextTurn();
+      if (refusals.length > 0) throw refusals.shift();
       return { result: log.transact(transaction) };
     },
   } as unknown as ClusterClient);
@@ -97,6 +99,25 @@ export const jobClaimsCases: readonly Case[] = [
       arrive();
       await drained;
       assert.deepEqual([job()?.state, job()?.run.attempt], ['ready', 0]);
+    },
+  },
+  {
+    title: 'it also gives back those whose leases it was just renewing',
+    play: async () => {
+      const { claims, claimed, job, reconnect, arrive } = jobOnItsWay();
+      reconnect();
+      arrive();
+      await Promise.all([claims.drain(60_000), assert.rejects(claimed)]);
+      assert.equal(job()?.state, 'ready');
+    },
+  },
+  {
+    title: 'a renewal waits for room in a client that is full',
+    play: async () => {
+      const { claimed, reconnect, arrive } = jobOnItsWay([new ClusterError('overloaded', 'full')]);
+      reconnect();
+      arrive();
+      assert.equal((await claimed).length, 1);
     },
   },
 ];
