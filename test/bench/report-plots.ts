@@ -85,8 +85,8 @@ function pointChart(
     heightPx: headPx + footPx + rowPx * rows.length,
     option: {
       title: { text: title, left: 'center', textStyle: { fontSize: 17 } },
-      legend: { top: 38, textStyle: text, data: lines.map(({ name }) => name) },
-      grid: { left: 250, right: 40, top: headPx, bottom: footPx },
+      legend: { top: 38, itemGap: 45, textStyle: text, data: lines.map(({ name }) => name) },
+      grid: { left: 305, right: 40, top: headPx, bottom: footPx },
       xAxis: {
         ...{ ...scale, name: timesWhom ?? '', nameLocation: 'middle', nameGap: 32 },
         ...{ axisLabel: { ...text, ...label }, nameTextStyle: text, splitLine: faint },
@@ -134,7 +134,7 @@ function percentileChart(
     heightPx: lineChartPx,
     option: {
       title: { text: title, left: 'center', textStyle: { fontSize: 17 } },
-      legend: { top: 38, textStyle: text, itemWidth: 45 },
+      legend: { top: 38, itemGap: 45, textStyle: text, itemWidth: 45 },
       grid: { left: 80, right: 40, top: 130, bottom: 45 },
       xAxis: {
         ...{ type: 'category', data: names.map(name => figures[name].title.replace(', ms', '')) },
