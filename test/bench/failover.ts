@@ -1,5 +1,6 @@
 import { setTimeout as wait } from 'node:timers/promises';
 import { percentile } from '../../src/cli/evaluation/verdict.ts';
+import { etcdStatus } from '../fixtures/etcd.ts';
 import { Owner } from '../fixtures/owner.ts';
 import { TestCluster } from '../fixtures/test-cluster.ts';
 import { until } from '../fixtures/until.ts';
@@ -7,39 +8,46 @@ import { EtcdServers } from './etcd-servers.ts';
 import { print, told } from './measured.ts';
 
 /*
- * `npm run bench -- failover 20`, `-- failover 20 etcd`: the leader is killed again and again while
- * a put is tried every 20 ms. How long is none acknowledged?
+ * `npm run bench -- failover 20`, `-- failover 20 etcd`: again and again the leader is killed,
+ * falls silent or hands over, while a put is tried every 20 ms. How long is none acknowledged?
  */
 
-/** A cluster whose leader is killed. */
+/** To everybody else a stopped process is one that is cut off: it neither answers nor refuses. */
+const faults = ['kill -9', 'SIGSTOP', 'hand-over'] as const;
+type Fault = (typeof faults)[number];
+
+/** A cluster that loses its leader. */
 type Victim = {
   readonly name: string;
   /** True when it was acknowledged. */
   put(): Promise<boolean>;
-  killLeader(): Promise<void>;
-  /** Whoever was killed runs again, and all are as before. */
-  heal(): Promise<void>;
+  depose(fault: Fault): Promise<void>;
+  /** The old leader runs again, and all are as before. */
+  heal(fault: Fault): Promise<void>;
   stop(): Promise<void>;
 };
 
 const tryEveryMs = 20;
 const tryTimeoutMs = 10_000;
-/** What was acknowledged shortly before the kill may arrive after it. */
+/** What was acknowledged shortly before the fault may arrive after it. */
 const calmMs = 500;
 
 async function startOurs(timing: 'default' | 'fast'): Promise<Victim> {
   const owner = new Owner();
   const cluster = await TestCluster.start(owner, { timing });
-  let killed = '';
+  let deposed = '';
   return {
     name: `gossip-raft, ${timing}`,
     put: () => isDone(`${cluster.url}/put_all`, [{ text: 'x' }]),
-    killLeader: async () => {
-      killed = await cluster.leader();
-      await cluster.kill(killed);
+    depose: async fault => {
+      deposed = await cluster.leader();
+      if (fault === 'kill -9') await cluster.kill(deposed);
+      else if (fault === 'SIGSTOP') cluster.signal(deposed, fault);
+      else await handOver(`${cluster.url}/v1/leader/transfer`, {});
     },
-    heal: async () => {
-      cluster.startServer(killed);
+    heal: async fault => {
+      if (fault === 'kill -9') cluster.startServer(deposed);
+      else cluster.signal(deposed, 'SIGCONT');
       await cluster.reaches('GREEN');
     },
     stop: () => owner.end(),
@@ -48,29 +56,38 @@ async function startOurs(timing: 'default' | 'fast'): Promise<Victim> {
 
 async function startEtcd(): Promise<Victim> {
   const servers = await EtcdServers.start();
-  let [killed, turn] = [-1, 0];
+  let [deposed, turn] = [-1, 0];
   return {
     name: 'etcd',
     put: () => {
-      // Nobody asks again where he is refused.
-      const living = [0, 1, 2].filter(place => place !== killed);
+      // In etcd's favour, its clients know at once whom not to ask.
+      const living = [0, 1, 2].filter(place => place !== deposed);
       turn += 1;
       const url = servers.urlOf(living[turn % living.length] ?? 0);
       return isDone(`${url}/v3/kv/put`, { key: 'eA==', value: 'eA==' });
     },
-    killLeader: async () => {
-      const leader = await servers.leader();
-      const ended = servers.kill(leader);
-      killed = leader;
-      await ended;
+    depose: async fault => {
+      deposed = await servers.leader();
+      if (fault === 'kill -9') await servers.kill(deposed);
+      else if (fault === 'SIGSTOP') servers.processes[deposed]?.kill(fault);
+      else {
+        const next = await etcdStatus(servers.urlOf((deposed + 1) % servers.places.length));
+        const url = `${servers.urlOf(deposed)}/v3/maintenance/transfer-leadership`;
+        await handOver(url, { targetID: next?.header.member_id });
+      }
     },
-    heal: async () => {
-      servers.startServer(killed);
+    heal: async fault => {
+      if (fault === 'kill -9') servers.startServer(deposed);
+      else servers.processes[deposed]?.kill('SIGCONT');
       await servers.areWell();
-      killed = -1;
+      deposed = -1;
     },
     stop: () => servers.stop(),
   };
+}
+
+async function handOver(url: string, body: object): Promise<void> {
+  await until('a hand-over', () => isDone(url, body));
 }
 
 async function isDone(url: string, body: object): Promise<boolean> {
@@ -85,8 +102,8 @@ async function isDone(url: string, body: object): Promise<boolean> {
   return answer?.ok === true;
 }
 
-/** The longest time without an acknowledged put while the leader is killed, in milliseconds. */
-async function gapAfterKill(victim: Victim): Promise<number> {
+/** The longest time without an acknowledged put around a fault, in milliseconds. */
+async function gapAround(victim: Victim, fault: Fault): Promise<number> {
   const ackedAtMs: number[] = [];
   const attempt = async (): Promise<void> => {
     if (await victim.put()) ackedAtMs.push(performance.now());
@@ -101,15 +118,30 @@ async function gapAfterKill(victim: Victim): Promise<number> {
     // Somewhere between two heartbeats.
     await wait(calmMs + Math.random() * calmMs);
     const firstTold = ackedAtMs.length - 1;
-    await victim.killLeader();
-    const killedAtMs = performance.now();
-    const isOver = (): boolean => (ackedAtMs.at(-1) ?? 0) > killedAtMs + calmMs / 5;
-    await until('a put after the kill', isOver);
+    await victim.depose(fault);
+    const deposedAtMs = performance.now();
+    const isOver = (): boolean => (ackedAtMs.at(-1) ?? 0) > deposedAtMs + calmMs / 5;
+    await until('a put after the fault', isOver);
     const told = ackedAtMs.slice(firstTold);
     return Math.max(...told.slice(1).map((atMs, place) => atMs - (told[place] ?? atMs)));
   } finally {
     clearInterval(timer);
     await Promise.all(tries);
+  }
+}
+
+async function measure(victims: readonly Victim[], fault: Fault, count: number): Promise<void> {
+  const gapsMs = new Map(victims.map(victim => [victim, [] as number[]]));
+  for (let round = 0; round < count; round += 1) {
+    for (const [victim, gaps] of gapsMs) {
+      gaps.push(await gapAround(victim, fault));
+      await victim.heal(fault);
+    }
+  }
+  for (const [{ name }, gaps] of gapsMs) {
+    const sorted = gaps.toSorted((a, b) => a - b);
+    const p99 = percentile(sorted, 99).toFixed(0);
+    print(`${name}: ${fault} to the next put`, `${told(gaps, 0)} ms, p99 ${p99} ms`);
   }
 }
 
@@ -119,20 +151,7 @@ export async function benchFailover(countText = '20', peer?: string): Promise<vo
   try {
     victims.push(await startOurs(peer === 'fast' ? 'fast' : 'default'));
     if (peer === 'etcd') victims.push(await startEtcd());
-    const gapsMs = new Map(victims.map(victim => [victim, [] as number[]]));
-    for (let kill = 0; kill < Number(countText); kill += 1) {
-      for (const [victim, gaps] of gapsMs) {
-        gaps.push(await gapAfterKill(victim));
-        await victim.heal();
-      }
-    }
-    for (const [{ name }, gaps] of gapsMs) {
-      const p99 = percentile(
-        gaps.toSorted((a, b) => a - b),
-        99,
-      );
-      print(`${name}: kill -9 to the next put`, `${told(gaps, 0)} ms, p99 ${p99.toFixed(0)} ms`);
-    }
+    for (const fault of faults) await measure(victims, fault, Number(countText));
   } finally {
     for (const victim of victims) await victim.stop();
   }
