@@ -376,7 +376,8 @@ export class CommandPipeline {
     streams.listen({
       replied: reply => this.#replied(reply),
       acked: reply => this.#acked(reply),
-      progressed: () => this.#heard(),
+      // Small messages go on leaving for a dead machine, until all buffers on the way are full.
+      sent: isLarge => (isLarge ? this.#heard() : this.#pump()),
       lost: hint => this.#lost(hint),
     });
     return undefined;

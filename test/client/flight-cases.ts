@@ -1,4 +1,5 @@
 import assert from 'node:assert/strict';
+import { setTimeout as wait } from 'node:timers/promises';
 import type { ClusterError } from '../../src/errors/cluster-error.ts';
 import { encodeResult } from '../../src/machines/frame/result.ts';
 import type { Case } from '../fixtures/cases.ts';
@@ -75,5 +76,26 @@ export const flightCases: readonly Case[] = [
         acks?.write(ackOf(1, 20));
         assert.equal(await first, 20);
       }),
+  },
+  {
+    title: 'a silent leader is given up although new puts keep leaving for it',
+    play: async () => {
+      const owner = new Owner();
+      let streamCount = 0;
+      const client = await clientOfFakes(owner, [
+        {
+          PutEntries: call => {
+            streamCount += 1;
+            call.resume();
+          },
+        },
+      ]);
+      for (let put = 0; put < 50 && streamCount < 2; put += 1) {
+        client.transact(only(append('a', 1, '[{}]')), { timeoutMs: 30_000 }).catch(() => undefined);
+        await wait(100);
+      }
+      await owner.end();
+      assert.ok(streamCount >= 2);
+    },
   },
 ];

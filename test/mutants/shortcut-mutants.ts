@@ -14,6 +14,10 @@ export const shortcutMutants: readonly Mutant[] = [
     inFile('client/command-pipeline.ts', '#outstanding.get(ack.sequence)', '#outstanding.all()[0]'),
   ),
   gatewayMutant(
+    'each new put gives a silent leader more time',
+    inFile('client/leader-streams.ts', 'Boolean(message.piece)', 'true'),
+  ),
+  gatewayMutant(
     'the refusal of one message rejects all that are under way',
     inFile('client/under-way.ts', 'flight?.requestId === requestId', 'flight !== undefined'),
   ),
