@@ -19,6 +19,7 @@ import { isElsewhere, refusalError } from './server-calls.ts';
 import type { ServerConnection } from './server-connection.ts';
 import type { ServerDirectory } from './server-directory.ts';
 import { countThatFit, entriesOf } from './shared-entries.ts';
+import { StallGuard } from './stall-guard.ts';
 import { type Flight, UnderWay } from './under-way.ts';
 import { understood } from './understood.ts';
 
@@ -59,7 +60,7 @@ export class CommandPipeline {
   readonly #finder: LeaderFinder;
   /** Bytes of puts that wait here; more are turned away. */
   readonly #pendingMaxBytes: number;
-  readonly #stallMs: number;
+  readonly #guard: StallGuard;
   #door: Door | undefined;
   #session: number | undefined;
   /** Where the session was opened: in another cluster, its number may be somebody else's. */
@@ -80,7 +81,6 @@ export class CommandPipeline {
   #isPaused = false;
   #isPumpPlanned = false;
   readonly #groups = new GroupCommit(() => this.#pump());
-  #stallTimer: NodeJS.Timeout | undefined;
 
   constructor(options: {
     readonly directory: ServerDirectory;
@@ -92,7 +92,7 @@ export class CommandPipeline {
     this.#directory = options.directory;
     this.#finder = options.finder;
     this.#pendingMaxBytes = options.pendingMaxBytes;
-    this.#stallMs = options.stallMs;
+    this.#guard = new StallGuard(options, successor => this.#lost(successor));
   }
 
   /** The server on whose streams puts go now. */
@@ -144,7 +144,7 @@ export class CommandPipeline {
 
   close(): void {
     this.#closed.abort();
-    this.#stopGuard();
+    this.#guard.stop();
     this.#groups.close();
     this.#streams?.close();
     for (const pending of [...this.#outstanding.all(), ...this.#waiting]) this.#expire(pending);
@@ -181,7 +181,7 @@ export class CommandPipeline {
     const commands = entriesOf(batch).map(entry => this.#encode(entry));
     const request = { requestId, refusalsOnly: true, ...this.#directory.cluster };
     this.#streams.write(writeCommands(request, commands));
-    this.#guard();
+    this.#expectAnswer();
   }
 
   #takeBatch(): Pending[] {
@@ -254,7 +254,9 @@ export class CommandPipeline {
       const pending = this.#outstanding.get(ack.sequence);
       if (pending !== undefined) this.#settle(pending, ack);
     }
-    this.#heard();
+    this.#guard.stop();
+    this.#expectAnswer();
+    this.#pump();
   }
 
   #settle(pending: Pending, { position, result: bytes }: Ack): void {
@@ -303,29 +305,13 @@ export class CommandPipeline {
   #lost(leaderHint: string | undefined): void {
     this.#streams?.close();
     this.#streams = undefined;
-    this.#stopGuard();
+    this.#guard.stop();
     this.#requeue(this.#outstanding.all());
     this.#connect(leaderHint).catch(() => undefined);
   }
 
-  #heard(): void {
-    this.#stopGuard();
-    this.#guard();
-    this.#pump();
-  }
-
-  /**
-   * A leader that is alive but says nothing (paused, cut off) must not hold us for ever, however
-   * many more requests it is sent.
-   */
-  #guard(): void {
-    if (this.#outstanding.size === 0) return;
-    this.#stallTimer ??= setTimeout(() => this.#lost(undefined), this.#stallMs);
-  }
-
-  #stopGuard(): void {
-    clearTimeout(this.#stallTimer);
-    this.#stallTimer = undefined;
+  #expectAnswer(): void {
+    if (this.#outstanding.size > 0 && this.leader !== undefined) this.#guard.expect(this.leader);
   }
 
   async #connect(successor?: string): Promise<void> {
@@ -376,8 +362,10 @@ export class CommandPipeline {
     streams.listen({
       replied: reply => this.#replied(reply),
       acked: reply => this.#acked(reply),
-      // Small messages go on leaving for a dead machine, until all buffers on the way are full.
-      sent: isLarge => (isLarge ? this.#heard() : this.#pump()),
+      progressed: () => {
+        this.#guard.progressed();
+        this.#pump();
+      },
       lost: hint => this.#lost(hint),
     });
     return undefined;

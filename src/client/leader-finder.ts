@@ -47,6 +47,11 @@ export class LeaderFinder {
     this.#directory = directory;
   }
 
+  /** Who said in the last search that it leads. */
+  get leader(): string | undefined {
+    return this.#seen?.leader;
+  }
+
   /** Why nobody has done what only a leader can do, as the last search has shown. */
   get absence(): ClusterError {
     return absenceError(this.#seen);

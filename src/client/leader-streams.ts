@@ -12,8 +12,8 @@ export type LeaderListener = {
   replied(reply: PutReply): void;
   /** May tell of nothing but that the leader is there. */
   acked(reply: AckReply): void;
-  /** A message has left; `isLarge`: it, or what it is a part of, takes long on a slow line. */
-  sent(isLarge: boolean): void;
+  /** A part of what was written has left. */
+  progressed(): void;
   /** The server leads no more, or cannot be reached. Told once. */
   lost(leaderHint: string | undefined): void;
 };
@@ -108,7 +108,7 @@ export class LeaderStreams {
       }
       this.#writer.write(next.value, sizeOf(next.value), () => {
         this.#pump();
-        this.#listener?.sent(isLarge(next.value));
+        this.#listener?.progressed();
       });
     }
   }
@@ -153,6 +153,3 @@ function firstWord(
 
 const sizeOf = ({ commands }: PutEntriesRequest): number =>
   (commands ?? []).reduce((sum, { length }) => sum + length, messageOverheadBytes);
-
-const isLarge = (message: PutEntriesRequest): boolean =>
-  Boolean(message.piece) || sizeOf(message) > pieceMaxBytes;

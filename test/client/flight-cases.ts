@@ -4,7 +4,7 @@ import type { ClusterError } from '../../src/errors/cluster-error.ts';
 import { encodeResult } from '../../src/machines/frame/result.ts';
 import type { Case } from '../fixtures/cases.ts';
 import { append, only } from '../fixtures/commands.ts';
-import { clientOfFakes } from '../fixtures/fake-servers.ts';
+import { clientOfFakes, type FakeServer } from '../fixtures/fake-servers.ts';
 import { Owner } from '../fixtures/owner.ts';
 import { until } from '../fixtures/until.ts';
 
@@ -57,6 +57,34 @@ async function withTwoFlights(
   }
 }
 
+/** Puts flow to n0, which answers none. Resolves with the servers to which streams were opened. */
+async function putToSilent({
+  hasSuccessor,
+}: {
+  readonly hasSuccessor: boolean;
+}): Promise<string[]> {
+  const owner = new Owner();
+  const opened: string[] = [];
+  const fake = (server: string, leadsTerm: number, leads: () => boolean): FakeServer => ({
+    DescribeServer: (_, reply) => reply(null, { description: leads() ? { leadsTerm } : {} }),
+    PutEntries: call => {
+      opened.push(server);
+      call.resume();
+    },
+  });
+  const isDeposed = (): boolean => hasSuccessor && opened.length > 0;
+  const client = await clientOfFakes(owner, [
+    fake('n0', 1, () => !isDeposed()),
+    fake('n1', 2, isDeposed),
+  ]);
+  for (let put = 0; put < 40 && opened.length < 2; put += 1) {
+    client.transact(only(append('a', 1, '[{}]')), { timeoutMs: 30_000 }).catch(() => undefined);
+    await wait(100);
+  }
+  await owner.end();
+  return opened;
+}
+
 export const flightCases: readonly Case[] = [
   {
     title: 'each put gets its own acknowledgement, in whatever order they come',
@@ -78,24 +106,11 @@ export const flightCases: readonly Case[] = [
       }),
   },
   {
-    title: 'a silent leader is given up although new puts keep leaving for it',
-    play: async () => {
-      const owner = new Owner();
-      let streamCount = 0;
-      const client = await clientOfFakes(owner, [
-        {
-          PutEntries: call => {
-            streamCount += 1;
-            call.resume();
-          },
-        },
-      ]);
-      for (let put = 0; put < 50 && streamCount < 2; put += 1) {
-        client.transact(only(append('a', 1, '[{}]')), { timeoutMs: 30_000 }).catch(() => undefined);
-        await wait(100);
-      }
-      await owner.end();
-      assert.ok(streamCount >= 2);
-    },
+    title: 'a silent leader is left for its successor although new puts keep leaving for it',
+    play: async () => assert.deepEqual(await putToSilent({ hasSuccessor: true }), ['n0', 'n1']),
+  },
+  {
+    title: 'a leader that takes puts and is slow to answer is kept while it has no successor',
+    play: async () => assert.deepEqual(await putToSilent({ hasSuccessor: false }), ['n0']),
   },
 ];

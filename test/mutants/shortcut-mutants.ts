@@ -15,7 +15,11 @@ export const shortcutMutants: readonly Mutant[] = [
   ),
   gatewayMutant(
     'each new put gives a silent leader more time',
-    inFile('client/leader-streams.ts', 'Boolean(message.piece)', 'true'),
+    inFile(
+      'client/stall-guard.ts',
+      'this.#standstill?.refresh();',
+      'this.#standstill?.refresh(); this.#silence?.refresh();',
+    ),
   ),
   gatewayMutant(
     'the refusal of one message rejects all that are under way',
