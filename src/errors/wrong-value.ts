@@ -58,12 +58,15 @@ function foundAt(value: unknown, path: Path): { readonly path: Path; readonly fo
   return { path, found };
 }
 
-function shown(value: unknown): string {
+/** A short description of any value, for error messages. */
+export function shown(value: unknown): string {
   if (value === undefined) return 'missing';
   if (value === '') return 'empty';
   if (Array.isArray(value)) return 'an array';
   if (typeof value === 'object' && value !== null) return 'an object';
-  const text = JSON.stringify(value);
+  if (typeof value === 'function') return 'a function';
+  if (typeof value === 'bigint') return 'a BigInt';
+  const text = typeof value === 'string' ? JSON.stringify(value) : String(value);
   return text.length <= shownMaxLength ? text : `${text.slice(0, shownMaxLength)}…`;
 }
 
