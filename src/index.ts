@@ -9,6 +9,7 @@ export {
   parseConfiguration,
 } from './config/cluster-configuration.ts';
 export { type LoadedConfiguration, loadConfiguration } from './config/load-configuration.ts';
+export { InvalidArgumentError } from './errors/arguments.ts';
 export { StartupError } from './errors/startup-error.ts';
 export { type GatewayOptions, type RunningGateway, runGateway } from './gateway/run-gateway.ts';
 export { version } from './package.ts';

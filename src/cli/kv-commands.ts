@@ -146,6 +146,7 @@ async function list(keys: TextKeys, flags: Flags<typeof listFlags>): Promise<str
   const isBare = flags['keys-only'] ?? false;
   const { items, count, isMore } = await keys.read({
     ...choiceOf(flags),
+    ...(flags.prefix === undefined && { start: flags.start ?? '' }),
     revision: flags.revision ?? 0,
     limit: flags.limit,
     withValues: !isBare,

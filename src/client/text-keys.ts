@@ -10,6 +10,7 @@ import { type KeyRangeQuery, keyRange } from '../machines/keys/key-range.ts';
 import type { Answer, Operation, QueryAnswer } from '../machines/machines.ts';
 import { only } from '../machines/transaction.ts';
 import type { ClusterClient } from './cluster-client.ts';
+import { keyChecks } from './key-arguments.ts';
 
 /** A key or a value that does not allow what was asked for; nothing was changed. */
 export class UnfitKey extends Error {
@@ -19,7 +20,7 @@ export class UnfitKey extends Error {
 type Page = QueryAnswer<'keys.range'>;
 const pageLimit = 10_000;
 
-/** A single key, or those with a prefix, or from a start up to an end; without any, all keys. */
+/** Selects keys by `prefix`, or from `start` up to `end`. `{ start: '', end: '' }` is all keys. */
 export type KeyRangeChoice = {
   readonly prefix?: string | undefined;
   readonly start?: string | undefined;
@@ -34,6 +35,7 @@ export class TextKeys {
   readonly #timeoutMs: number;
 
   constructor(client: ClusterClient, options: { readonly timeoutMs: number }) {
+    keyChecks.create(client, options);
     this.#client = client;
     this.#timeoutMs = options.timeoutMs;
   }
@@ -41,8 +43,10 @@ export class TextKeys {
   /** The value, now or at a revision that is still kept; undefined when there is none. */
   async get(
     key: string,
-    { revision = 0 }: { readonly revision?: number | undefined } = {},
+    options: { readonly revision?: number | undefined } = {},
   ): Promise<string | undefined> {
+    keyChecks.get(key, options);
+    const { revision = 0 } = options;
     const start = keyOf(key);
     const page = await this.#read({ start, end: endOfKey(start), limit: 1, revision });
     return textOf(page.items[0]?.value);
@@ -61,6 +65,7 @@ export class TextKeys {
       readonly prev?: boolean;
     } = {},
   ): Promise<string | undefined> {
+    keyChecks.set(key, value, options);
     const { ttlMs, lease, prev: wantsPrevious = false } = options;
     const place = { key: keyOf(key), value: utf8BytesOf(value), type: 'text/plain' };
     const life = { ttlMs, lease, wantsPrevious };
@@ -70,14 +75,19 @@ export class TextKeys {
 
   /** Whether there was something to delete. */
   async delete(key: string): Promise<boolean> {
+    keyChecks.delete(key);
     const start = keyOf(key);
     const range = { start, end: endOfKey(start), wantsPrevious: false };
     const answer = await this.#change({ op: 'keys.delete', ...range });
     return answer?.op === 'keys.delete' && answer.deleted > 0;
   }
 
-  /** Deletes all keys of a range at once; tells how many there were. */
+  /**
+   * Deletes a range atomically and returns the number of deleted keys. A missing, undefined or
+   * empty selector is an InvalidArgumentError; only `{ start: '', end: '' }` deletes all keys.
+   */
   async deleteRange(range: KeyRangeChoice): Promise<number> {
+    keyChecks.deleteRange(range);
     const answer = await this.#change({
       op: 'keys.delete',
       ...boundsOf(range),
@@ -88,37 +98,38 @@ export class TextKeys {
 
   /** Forgets what only revisions before this one show; tells the oldest that is left. */
   async compact(revision: number): Promise<number> {
+    keyChecks.compact(revision);
     const answer = await this.#change({ op: 'keys.compact', revision });
     return answer?.op === 'keys.compact' ? answer.oldest : 0;
   }
 
   /** Adds to a whole number (0 where there is none), and tells the sum in decimal digits. */
   async add(key: string, by: number): Promise<string> {
+    keyChecks.add(key, by);
     const answer = await this.#change({ op: 'keys.add', key: keyOf(key), by });
     return answer?.op === 'keys.add' ? (answer.item.value ?? '') : '';
   }
 
   /** All keys with the prefix, in the order of their bytes. */
   async list(prefix: string): Promise<string[]> {
+    keyChecks.list(prefix);
     const { items } = await this.read({ prefix, withValues: false });
     return items.map(({ key }) => key);
   }
 
   /** Keys of a range, all as they are at one moment, and how many there are in it. */
-  async read({
-    prefix,
-    start: from,
-    end: to,
-    limit = Number.POSITIVE_INFINITY,
-    ...wanted
-  }: KeyRangeChoice & { readonly limit?: number | undefined } & Partial<
-      Omit<KeyRangeQuery, 'start' | 'end' | 'limit'>
-    >): Promise<{
+  async read(
+    options: KeyRangeChoice & { readonly limit?: number | undefined } & Partial<
+        Omit<KeyRangeQuery, 'start' | 'end' | 'limit'>
+      >,
+  ): Promise<{
     readonly items: readonly TextItem[];
     readonly count: number;
     /** Only keys in ascending order of the keys go on beyond one page. */
     readonly isMore: boolean;
   }> {
+    keyChecks.read(options);
+    const { prefix, start: from, end: to, limit = Number.POSITIVE_INFINITY, ...wanted } = options;
     const { start, end } = boundsOf({ prefix, start: from, end: to });
     const items: TextItem[] = [];
     const read = (place: ByteString, revision: number | undefined): Promise<Page> => {

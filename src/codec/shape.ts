@@ -1,5 +1,6 @@
 import { ByteReader, MalformedBytes } from './byte-reader.ts';
 import { ByteWriter, UnfitValue } from './byte-writer.ts';
+import type { Layout } from './layout.ts';
 
 /**
  * How values of a kind are written as bytes, and read again.
@@ -10,6 +11,7 @@ import { ByteWriter, UnfitValue } from './byte-writer.ts';
  * `read` would: an entry that nobody can read would stop every server of the cluster for good.
  */
 export type Shape<Value> = {
+  readonly layout?: Layout;
   /** Throws UnfitValue. */
   write(writer: ByteWriter, value: Value): void;
   /** Throws MalformedBytes. */

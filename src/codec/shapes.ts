@@ -5,6 +5,7 @@ import { bytesOfUuid, readUuid } from './uuid.ts';
 
 /** A whole number from 0 to 2^53 - 1, or within narrower bounds. */
 export const count = ({ min = 0, max = Number.MAX_SAFE_INTEGER } = {}): Shape<number> => ({
+  layout: { type: 'integer', min, max },
   write: (writer, value) => {
     demandFit(value >= min && value <= max, 'a number beyond its bounds');
     writer.count(value);
@@ -19,6 +20,7 @@ export const count = ({ min = 0, max = Number.MAX_SAFE_INTEGER } = {}): Shape<nu
 
 /** A whole number from -(2^53 - 1) to 2^53 - 1. */
 export const integer: Shape<number> = {
+  layout: { type: 'integer', min: Number.MIN_SAFE_INTEGER, max: Number.MAX_SAFE_INTEGER },
   write: (writer, value) => {
     writer.byte(value < 0 ? 1 : 0);
     writer.count(Math.abs(value));
@@ -33,6 +35,7 @@ export const integer: Shape<number> = {
 
 /** Any number but NaN and the infinite ones. */
 export const float: Shape<number> = {
+  layout: { type: 'float' },
   write: (writer, value) => {
     demandFit(Number.isFinite(value), 'a number that is none');
     writer.float(value);
@@ -45,6 +48,7 @@ export const float: Shape<number> = {
 };
 
 export const flag: Shape<boolean> = {
+  layout: { type: 'boolean' },
   write: (writer, value) => writer.byte(value ? 1 : 0),
   read: reader => {
     const value = reader.byte();
@@ -55,6 +59,7 @@ export const flag: Shape<boolean> = {
 
 /** A text of so many bytes in UTF-8. */
 export const text = ({ min = 0, max }: { min?: number; max: number }): Shape<string> => ({
+  layout: { type: 'string', min, max },
   write: (writer, value) => {
     demandFit(value.length >= min, 'a text that is too short');
     writer.utf8(value, max);
@@ -70,6 +75,7 @@ export const text = ({ min = 0, max }: { min?: number; max: number }): Shape<str
 export const identifier = ({ max }: { readonly max: number }): Shape<string> => {
   const any = text({ min: 1, max });
   return {
+    layout: { type: 'string', min: 1, max },
     write: (writer, value) => {
       const uuid = bytesOfUuid(value);
       writer.byte(uuid === undefined ? 0 : 1);
@@ -93,6 +99,7 @@ function readSize(reader: ByteReader, minBytes: number, maxBytes: number): numbe
 
 /** Bytes that are compared and kept: as a string of one character per byte. */
 export const byteString = ({ min = 0, max = Number.MAX_SAFE_INTEGER } = {}): Shape<ByteString> => ({
+  layout: { type: 'byteString', min, max },
   write: (writer, value) => {
     const sizeBytes = value.length;
     demandFit(sizeBytes >= min && sizeBytes <= max, 'a number of bytes beyond their bounds');
@@ -104,6 +111,7 @@ export const byteString = ({ min = 0, max = Number.MAX_SAFE_INTEGER } = {}): Sha
 
 /** Bytes that are handed on; what is read is a view of what it was read from. */
 export const bytes = ({ max = Number.MAX_SAFE_INTEGER } = {}): Shape<Uint8Array> => ({
+  layout: { type: 'bytes', min: 0, max },
   write: (writer, value) => {
     demandFit(value.length <= max, 'a number of bytes beyond their bounds');
     writer.count(value.length);
@@ -114,6 +122,7 @@ export const bytes = ({ max = Number.MAX_SAFE_INTEGER } = {}): Shape<Uint8Array>
 
 /** One of these words. */
 export const word = <Word extends string>(...words: readonly Word[]): Shape<Word> => ({
+  layout: { type: 'enum', values: words },
   write: (writer, value) => {
     const place = words.indexOf(value);
     demandFit(place >= 0, 'a word that is unknown');
@@ -128,6 +137,7 @@ export const word = <Word extends string>(...words: readonly Word[]): Shape<Word
 
 /** A value, or undefined. */
 export const optional = <Value>(shape: Shape<Value>): Shape<Value | undefined> => ({
+  layout: { type: 'optional', inner: shape },
   write: (writer, value) => {
     writer.byte(value === undefined ? 0 : 1);
     if (value !== undefined) shape.write(writer, value);
@@ -140,6 +150,7 @@ export const list = <Value>(
   shape: Shape<Value>,
   { max = Number.MAX_SAFE_INTEGER } = {},
 ): Shape<readonly Value[]> => ({
+  layout: { type: 'list', element: shape, max },
   write: (writer, values) => {
     demandFit(values.length <= max, 'a list that is too long');
     writer.count(values.length);
@@ -173,7 +184,8 @@ export function fields<Fields extends FieldShapes>(shapes: Fields): Shape<Values
     write: (writer, value) => { ${writes.join(' ')} },
     read: reader => ({ ${reads.join(' ')} }),
   };`;
-  return new Function(...parameters, source)(...Object.values(shapes));
+  const { write, read } = new Function(...parameters, source)(...Object.values(shapes));
+  return { layout: { type: 'object', fields: shapes }, write, read };
 }
 
 /** Values of the shape that are fit for more than their shape tells. */
@@ -182,6 +194,7 @@ export const refined = <Value>(
   isFit: (value: Value) => boolean,
   what: string,
 ): Shape<Value> => ({
+  layout: { type: 'refined', inner: shape, isValid: isFit, violation: what },
   write: (writer, value) => {
     demandFit(isFit(value), what);
     shape.write(writer, value);
@@ -213,6 +226,7 @@ export function oneOf<Value extends object>(
     byCode.set(code, { name, shape });
   }
   return {
+    layout: { type: 'union', tag, variants: byName },
     write: (writer, value) => {
       const variant = byName.get(String(value[tag]));
       if (variant === undefined) throw new RangeError(`there is no ${tag} "${value[tag]}"`);

@@ -125,6 +125,9 @@ const operationShape = z.discriminatedUnion('op', [
     op: z.literal('delete'),
     key: key.optional(),
     ...rangeFields,
+    prefix: key
+      .min(1, 'expected a non-empty prefix; to delete all keys, send "start":"","end":""')
+      .optional(),
     prev: flag.optional(),
   }),
   z.strictObject({ op: z.literal('get'), key }),

@@ -36,6 +36,9 @@ function ruleOf(name: string): Rule {
   return rule;
 }
 
+export const queryNames: readonly string[] = [...rules.keys()];
+export const queryCodec = (name: string): Shape<unknown> => ruleOf(name).takesShape;
+
 export const encodeQuery = <Name extends QueryName>(name: Name, query: QueryFields<Name>): Buffer =>
   encode(ruleOf(name).takesShape, query);
 
@@ -95,6 +98,9 @@ function watchableOf(name: string): Watchable {
   if (watchable !== undefined) return watchable;
   throw new MalformedBytes(`there is nothing to watch at "${name.slice(0, 64)}"`);
 }
+
+export const watchNames: readonly string[] = [...watchables.keys()];
+export const filterCodec = (name: string): Shape<unknown> => watchableOf(name).filterShape;
 
 export const encodeFilter = <Name extends WatchName>(
   name: Name,

@@ -32,7 +32,7 @@ import { peerAddresses } from './peer-addresses.ts';
 import { processTimers, realWorld } from './real-world.ts';
 import { serveClient } from './rpc/serve-client.ts';
 import type { ServerContext } from './server-context.ts';
-import type { ServerOptions } from './server-options.ts';
+import { assertServerOptions, type ServerOptions } from './server-options.ts';
 import { ServiceRecords } from './service-records.ts';
 import { SnapshotFetcher } from './snapshot-fetcher.ts';
 import { SnapshotSource } from './snapshot-source.ts';
@@ -64,6 +64,7 @@ const silenceTimeouts = 3;
 
 /** Starts one server of the cluster. Throws a StartupError with one sentence when it cannot. */
 export async function runServer(options: ServerOptions): Promise<RunningServer> {
+  assertServerOptions(options);
   const { configuration, dataRoot, nodeId } = options;
   const endpoint = endpointOf(options);
   const file = join(dataRoot, 'logs', `${nodeId}.log`);

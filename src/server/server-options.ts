@@ -1,5 +1,13 @@
+import { z } from 'zod';
+import { loadedConfigurationSchema } from '../config/configuration-argument.ts';
 import type { ServerSettings } from '../config/environment.ts';
 import type { LoadedConfiguration } from '../config/load-configuration.ts';
+import {
+  assertArgument,
+  functionSchema,
+  optionsSchema,
+  stringSchema,
+} from '../errors/arguments.ts';
 import type { LogFormat } from '../logging/event-log.ts';
 import type { Troubles } from '../transport/troubled-transport.ts';
 
@@ -21,3 +29,27 @@ export type ServerOptions = {
   /** The server was removed from the cluster, and has said so. */
   readonly onRemoved: () => void;
 };
+
+// JavaScript callers may omit flags and settings, which are then off.
+const flag = z.boolean().optional();
+const serverOptionsSchema = optionsSchema({
+  nodeId: stringSchema,
+  configuration: loadedConfigurationSchema,
+  dataRoot: stringSchema,
+  logFormat: z.enum(['text', 'json']).optional(),
+  settings: optionsSchema({
+    logPath: stringSchema.optional(),
+    isDebug: flag,
+    ownHost: stringSchema.optional(),
+    hasTimes: flag,
+  } satisfies Record<keyof ServerSettings, z.ZodType>),
+  hasTextRecords: flag,
+  hasDatabase: flag,
+  troubles: optionsSchema({ hasBadLinks: flag, hasMoreElections: flag }).optional(),
+  onFatal: functionSchema,
+  onRemoved: functionSchema,
+} satisfies Record<keyof ServerOptions, z.ZodType>);
+
+export function assertServerOptions(options: ServerOptions): void {
+  assertArgument('runServer', 'options', serverOptionsSchema, options);
+}

@@ -58,7 +58,7 @@ const transactCode = 4;
 /** What stands in front of the items, and of each of them, at most. */
 const headMaxBytes = 32;
 
-const idempotencyShape = optional(
+export const idempotencyShape = optional(
   fields({
     key: text({ min: 1, max: idempotencyKeyMaxBytes }),
     fingerprint: text({ max: textMaxBytes }),
