@@ -1,3 +1,4 @@
+import { isIPv6, SocketAddress } from 'node:net';
 import type { NodeId } from './words.ts';
 
 /** Where a program listens. */
@@ -5,25 +6,85 @@ export type Endpoint = { readonly host: string; readonly port: number };
 /** Where a server is. */
 export type PeerAddress = Endpoint & { readonly id: NodeId };
 
-/** `host:port`, as the configuration of the cluster holds it. */
+const addressMaxLength = 256;
+
+export const hostRule = 'expected a host name or an IP address, without a scheme or port';
+
+/**
+ * Encodes an address for storage and for peers. IPv6 hosts have no brackets here, because releases
+ * up to 0.3 cannot parse them. Use `formatAddress` for output and URLs.
+ */
 export const addressText = ({ host, port }: Endpoint): string => `${host}:${port}`;
 
-export function parseAddress(text: string): Endpoint {
-  const place = text.lastIndexOf(':');
-  return { host: text.slice(0, place), port: Number(text.slice(place + 1)) };
+/** Formats an address as `host:port` or `[IPv6]:port`. */
+export const formatAddress = ({ host, port }: Endpoint): string =>
+  isIPv6(host) ? `[${host}]:${port}` : `${host}:${port}`;
+
+/** Parses a host name or IP address and removes IPv6 brackets. Returns undefined if invalid. */
+export function parseHost(text: string): string | undefined {
+  const bare = text.replace(/^\[(.*)\]$/, '$1');
+  if (isIPv6(bare)) return bare;
+  return /^[\p{L}\p{N}_.-]{1,253}$/u.test(text) ? text : undefined;
 }
 
-/** Whether only programs of the same machine reach it. */
-export const isLoopback = (host: string): boolean =>
-  host === 'localhost' || host === '::1' || /^127(?:\.\d{1,3}){3}$/.test(host);
+/**
+ * Splits `host:port`, `[IPv6]:port`, `IPv6:port` or `:port` (localhost), each with an optional
+ * `http://`. Validate user input with `problemOfAddress` first.
+ */
+export function parseAddress(text: string): Endpoint {
+  const [, host = text, port] = /^(?:http:\/\/)?(.*):(\d+)\/?$/i.exec(text) ?? [];
+  return { host: host === '' ? 'localhost' : (parseHost(host) ?? host), port: Number(port) };
+}
 
 /** Why the text is no address; undefined when it is one. */
 export function problemOfAddress(text: string): string | undefined {
   const { host, port } = parseAddress(text);
-  const isAddress =
-    host !== '' && !/\s/.test(host) && Number.isInteger(port) && port >= 1 && port <= 65_535;
-  if (isAddress && text.length <= 256) return undefined;
+  const isAddress = parseHost(host) !== undefined && port >= 1 && port <= 65_535;
+  if (isAddress && text.length <= addressMaxLength) return undefined;
   return `expected an address like "localhost:50054", got ${JSON.stringify(text.slice(0, 64))}`;
+}
+
+/** Converts any valid address to its stored form. Returns invalid input unchanged. */
+export const normalizeAddress = (text: string): string =>
+  problemOfAddress(text) === undefined ? addressText(parseAddress(text)) : text;
+
+/**
+ * Parses the location of a gateway: any address, or an HTTP(S) URL with an optional path prefix.
+ * Returns a base URL without a trailing slash, or undefined if the input is invalid.
+ */
+export function parseGatewayUrl(text: string): string | undefined {
+  const full = problemOfAddress(text) === undefined ? formatUrl(parseAddress(text)) : text;
+  if (!/^https?:\/\//i.test(full) || !URL.canParse(full)) return undefined;
+  const { origin, pathname, username, password, search, hash } = new URL(full);
+  if (username || password || search || hash) return undefined;
+  return `${origin}${pathname.replace(/\/$/, '')}`;
+}
+
+/** Formats the URL at which a client reaches an HTTP listener. */
+export const formatUrl = ({ host, port }: Endpoint): string =>
+  `http://${formatAddress({ host: connectableHost(host), port })}`;
+
+/** Returns one spelling per host, for comparisons. Does not resolve names. */
+export const canonicalHost = (host: string): string =>
+  isIPv6(host) && !host.includes('%')
+    ? new SocketAddress({ address: host, family: 'ipv6' }).address
+    : hostName(host.toLowerCase());
+
+export const isSameEndpoint = (a: Endpoint, b: Endpoint): boolean =>
+  a.port === b.port && canonicalHost(a.host) === canonicalHost(b.host);
+
+/** Whether only programs of the same machine reach it. */
+export const isLoopback = (host: string): boolean =>
+  /^(?:::1|127(?:\.\d{1,3}){3})$/.test(canonicalHost(host));
+
+/** Whether a listener on this host accepts connections on all interfaces. */
+export const isWildcard = (host: string): boolean =>
+  ['0.0.0.0', '::'].includes(canonicalHost(host));
+
+/** As a destination, a wildcard means this machine. */
+function connectableHost(host: string): string {
+  if (!isWildcard(host)) return host;
+  return isIPv6(host) ? '::1' : '127.0.0.1';
 }
 
 /**

@@ -1,6 +1,7 @@
 import { z } from 'zod';
-import { isLoopback } from '../addresses.ts';
+import { canonicalHost, formatAddress, isLoopback } from '../addresses.ts';
 import { leaseMaxMs, mebibyte } from '../words.ts';
+import { expandAddress, hostSchema } from './address-schemas.ts';
 import { serverName, serverNameRule } from './server-name.ts';
 
 /** The shape of cluster-configuration.json. Everything but the nodes has a default. */
@@ -19,7 +20,7 @@ const positive = (unit: string) =>
 
 const nodeShape = z.strictObject(
   {
-    host: z.string({ error: 'expected a host name' }).min(1, { error: 'expected a host name' }),
+    host: hostSchema,
     port,
     /** Where the server stands: a rack, a building, a region. For people. */
     zone: z.string({ error: 'expected a text' }).optional(),
@@ -155,7 +156,7 @@ const allowShape = z.strictObject(
     /** Files and folders that containers may see, with all that is in them. */
     mounts: namesOf('paths'),
     /** Where published ports may be listened on, beside 127.0.0.1. */
-    addresses: namesOf('addresses'),
+    addresses: z.array(hostSchema, { error: 'expected a list of addresses' }).default([]),
     /** Whether the engine may fetch images that it does not have. */
     pull: z.boolean({ error: 'expected true or false' }).default(false),
   },
@@ -182,7 +183,7 @@ export const workloadsShape = z.strictObject(
       .default({}),
     /** Where compose files are taken over TCP; servers of one machine take the next ones. */
     gatewayPort: port.default(9093),
-    gatewayHost: someText.default('127.0.0.1'),
+    gatewayHost: hostSchema.default('127.0.0.1'),
     /** What a compose file has to begin with there, in a line of its own: `token …`. */
     gatewayToken: someText.min(16, { error: 'expected at least 16 characters' }).optional(),
     /** Whether a majority is asked for its loads before each deployment, or gossip is enough. */
@@ -200,9 +201,13 @@ const configurationShape = z
     {
       num_nodes: positive('servers').optional(),
       nodes: z
-        .record(z.string().regex(serverName, { error: serverNameRule }), nodeShape, {
-          error: 'expected an object of servers, {"n0": {"host": "localhost", "port": 50051}}',
-        })
+        .record(
+          z.string().regex(serverName, { error: serverNameRule }),
+          z.preprocess(expandAddress, nodeShape),
+          {
+            error: 'expected an object of servers, {"n0": {"host": "localhost", "port": 50051}}',
+          },
+        )
         .refine(nodes => Object.keys(nodes).length > 0, { error: 'expected at least one server' })
         // Nobody is called "constructor" unless the file says so.
         .transform(nodes => Object.assign(Object.create(null) as typeof nodes, nodes)),
@@ -241,7 +246,7 @@ const configurationShape = z
     const users = new Map<string, string>();
     for (const [id, { host, port: number }] of Object.entries(nodes)) {
       // Two names for one place.
-      const address = `${host === 'localhost' ? '127.0.0.1' : host.toLowerCase()}:${number}`;
+      const address = formatAddress({ host: canonicalHost(host), port: number });
       const other = users.get(address);
       if (other !== undefined) {
         const message = `${address} is taken by ${other} already`;

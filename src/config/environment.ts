@@ -2,6 +2,7 @@ import { existsSync, readFileSync } from 'node:fs';
 import { networkInterfaces } from 'node:os';
 import { dirname, join, resolve } from 'node:path';
 import { parseEnv } from 'node:util';
+import { canonicalHost, parseHost } from '../addresses.ts';
 import { StartupError } from '../errors/startup-error.ts';
 import { type ClusterConfiguration, noWorkloads } from './cluster-configuration.ts';
 
@@ -108,8 +109,8 @@ export function withOwnHost(nodes: Nodes, { id, host }: OwnHost): Nodes {
 function numbered(nodes: Nodes, first: number): Nodes {
   const next = new Map<string, number>();
   const changed = Object.entries(nodes).map(([id, node]) => {
-    const port = next.get(node.host) ?? first;
-    next.set(node.host, port + 1);
+    const port = next.get(canonicalHost(node.host)) ?? first;
+    next.set(canonicalHost(node.host), port + 1);
     return [id, { ...node, port }] as const;
   });
   return Object.assign(Object.create(null) as Nodes, Object.fromEntries(changed));
@@ -128,7 +129,9 @@ const flagOf = (text: string): boolean | undefined =>
   ['1', 'true'].includes(text) || (['0', 'false'].includes(text) ? false : undefined);
 
 function hostOf(text: string): string | undefined {
-  const own = networkInterfaces()[text]?.find(({ family }) => family === 'IPv4');
-  const isHost = text === 'localhost' || /^[\w-]+(?:\.[\w-]+)+$/.test(text);
-  return own?.address ?? (isHost ? text : undefined);
+  const interfaces = networkInterfaces();
+  if (!Object.hasOwn(interfaces, text)) return parseHost(text);
+  // A link-local IPv6 address needs a scope ID, which differs between machines.
+  const usable = interfaces[text]?.filter(({ scopeid }) => !scopeid) ?? [];
+  return (usable.find(({ family }) => family === 'IPv4') ?? usable[0])?.address;
 }

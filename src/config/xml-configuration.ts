@@ -1,5 +1,12 @@
 import { XMLParser, XMLValidator } from 'fast-xml-parser';
-import { addressText, type Endpoint, parseAddress, problemOfAddress } from '../addresses.ts';
+import {
+  type Endpoint,
+  formatAddress,
+  isSameEndpoint,
+  isWildcard,
+  parseAddress,
+  problemOfAddress,
+} from '../addresses.ts';
 import { StartupError } from '../errors/startup-error.ts';
 import {
   type ClusterConfiguration,
@@ -63,7 +70,11 @@ export function readXmlConfiguration(file: string, text: string): XmlConfigurati
 }
 
 const isSame = (one: Server, other: Server): boolean =>
-  one.id === other.id && addressText(one) === addressText(other);
+  one.id === other.id && isReachableAt(other, one);
+
+/** A wildcard listener is reachable under any host name with its port. */
+const isReachableAt = (listener: Endpoint, address: Endpoint): boolean =>
+  isWildcard(listener.host) ? listener.port === address.port : isSameEndpoint(listener, address);
 
 /** Reads the children of one element, and says which of them is wrong. */
 class ElementReader {
@@ -89,10 +100,9 @@ class ElementReader {
   /** `:8081` is a port of this machine. */
   address(name: string): Endpoint {
     const text = this.#text(name);
-    const whole = text.startsWith(':') ? `localhost${text}` : text;
-    const problem = problemOfAddress(whole);
+    const problem = problemOfAddress(text);
     if (problem !== undefined) throw this.problem(name, problem);
-    return parseAddress(whole);
+    return parseAddress(text);
   }
 
   /** `<Peers><Peer>…</Peer></Peers>`, or one `<Peers>…</Peers>` for each of them. */
@@ -158,9 +168,9 @@ export function joinXmlConfigurations(all: readonly XmlConfiguration[]): {
       if (known === undefined && others.length > 0) {
         throw contradiction(one, 'Peers', `there is no file of ${id}`);
       }
-      if (known !== undefined && addressText(known) !== addressText({ host, port })) {
-        const told = addressText({ host, port });
-        const text = `${id} is at ${told}, elsewhere at ${addressText(known)}`;
+      if (known !== undefined && !isReachableAt(known, { host, port })) {
+        const told = formatAddress({ host, port });
+        const text = `${id} is at ${told}, elsewhere at ${formatAddress(known)}`;
         throw contradiction(one, 'Peers', text);
       }
       nodes.set(id, { host, port });

@@ -1,0 +1,17 @@
+import { z } from 'zod';
+import { hostRule, parseAddress, parseHost, problemOfAddress } from '../addresses.ts';
+
+/** A host name or IP address. IPv6 brackets are removed. */
+export const hostSchema = z.string({ error: 'expected a host name' }).transform((text, context) => {
+  const host = parseHost(text);
+  if (host === undefined) context.addIssue({ code: 'custom', message: hostRule });
+  return host ?? text;
+});
+
+/** Expands an address string to `{ host, port }`. Returns other values unchanged. */
+export function expandAddress(value: unknown, context: z.RefinementCtx): unknown {
+  if (typeof value !== 'string') return value;
+  const message = problemOfAddress(value);
+  if (message !== undefined) context.addIssue({ code: 'custom', message });
+  return parseAddress(value);
+}
