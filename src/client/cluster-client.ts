@@ -70,6 +70,10 @@ export type ServerDescription = {
   /** What has become of jobs there since its start, queue by queue; empty unless it was wanted. */
   readonly queues: readonly QueueActivity[];
   readonly staleJobTokens: number;
+  /** Number of queues left out of `queues` because of the reporting limit. */
+  readonly omittedQueues?: number;
+  /** Why the server rejects reads and writes until an upgrade completes. */
+  readonly upgradeOutage?: string | undefined;
 };
 
 export type TransactOptions = {
@@ -257,7 +261,11 @@ export class ClusterClient {
     );
     if (description === undefined || description === null) throw unreachableServer(server);
     try {
-      return descriptionOf(description);
+      const parsed = descriptionOf(description);
+      if (parsed.config !== undefined && !this.#directory.isClosed) {
+        this.#directory.follow(parsed.config);
+      }
+      return parsed;
     } catch (error) {
       const text = `${server} answers in words that are not known here (${reasonOf(error)})`;
       throw new ClusterError('notUnderstood', text);
@@ -289,6 +297,8 @@ const descriptionOf = (description: Description): ServerDescription => ({
   figures: description.figures,
   callers: description.callers,
   queues: description.queues,
+  omittedQueues: description.omittedQueues,
+  upgradeOutage: description.upgradeOutage,
   staleJobTokens: description.staleJobTokens,
 });
 

@@ -17,9 +17,13 @@ export type ClusterView = Judgement & {
   readonly foreigners: readonly ForeignView[];
   /** Who writes through the leader now. */
   readonly callers: ServerDescription['callers'];
-  /** What the leader has seen become of jobs since its start; empty unless it was wanted. */
+  /** From the leader, or else the most up-to-date server. Empty unless requested. */
   readonly queues: ServerDescription['queues'];
   readonly staleJobTokens: number;
+  /** Number of queues left out of `queues` because of the reporting limit. */
+  readonly omittedQueues: number;
+  /** Whether reads and writes fail until an upgrade completes. */
+  readonly hasUpgradeOutage: boolean;
   /** What is still on its way from the members as they are to those that are wanted. */
   readonly changes: readonly string[];
 };
@@ -31,11 +35,17 @@ export async function viewCluster(
   client: ClusterClient,
   options: { readonly wantsQueues?: boolean } = {},
 ): Promise<ClusterView> {
-  const answers = await Promise.all(
-    client.servers.map(({ id }) =>
-      client.describe(id, describeTimeoutMs, options).catch(() => undefined),
-    ),
-  );
+  const describeAll = (servers: readonly ServerAddress[]) =>
+    Promise.all(
+      servers.map(({ id }) =>
+        client.describe(id, describeTimeoutMs, options).catch(() => undefined),
+      ),
+    );
+  const known = client.servers;
+  const answers = await describeAll(known);
+  // The responses can reveal more members, which would otherwise be reported as unreachable.
+  const discovered = client.servers.filter(({ id }) => !known.some(server => server.id === id));
+  answers.push(...(await describeAll(discovered)));
   const descriptions = answers.flatMap(answer => (answer === undefined ? [] : [answer]));
   return joinViews(client.servers, descriptions);
 }
@@ -48,8 +58,12 @@ export function joinViews(
   const config = newestConfig(descriptions);
   const leader = leaderOf(descriptions);
   const members = servers.map(server => memberView(server, config, descriptions, leader));
+  const freshest = leader ?? descriptions.toSorted((a, b) => appliedIndex(b) - appliedIndex(a))[0];
+  const outage = freshest?.upgradeOutage;
   return {
     ...judgeHealth(members, leader?.server),
+    ...(outage === undefined ? {} : { health: 'RED', reason: outage, survives: 0 }),
+    hasUpgradeOutage: outage !== undefined,
     term: Math.max(0, ...members.map(({ fact }) => fact?.term ?? 0)),
     leader: leader?.server,
     commitIndex: Math.max(0, ...members.map(({ fact }) => fact?.commit.index ?? 0)),
@@ -57,13 +71,16 @@ export function joinViews(
     changes: [...changesOf(members), ...openChangesOf(descriptions)],
     clusterId: config?.clusterId,
     callers: leader?.callers ?? [],
-    queues: leader?.queues ?? [],
-    staleJobTokens: leader?.staleJobTokens ?? 0,
+    queues: freshest?.queues ?? [],
+    omittedQueues: freshest?.omittedQueues ?? 0,
+    staleJobTokens: freshest?.staleJobTokens ?? 0,
     foreigners: descriptions.flatMap(({ server, foreigners }) =>
       foreigners.map(foreigner => ({ ...foreigner, metBy: server })),
     ),
   };
 }
+
+const appliedIndex = ({ facts }: ServerDescription): number => facts[0]?.fact.applied ?? 0;
 
 const newestConfig = (descriptions: readonly ServerDescription[]): Config | undefined =>
   descriptions

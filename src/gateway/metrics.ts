@@ -1,4 +1,4 @@
-import { collectDefaultMetrics, Gauge, Histogram, Registry } from 'prom-client';
+import { Counter, Gauge, Histogram, Registry } from 'prom-client';
 import type { ClusterClient } from '../client/cluster-client.ts';
 import type { ClusterView } from '../client/cluster-view.ts';
 import type { Health } from '../client/health.ts';
@@ -7,6 +7,7 @@ import type { LockLine } from '../client/lock-line.ts';
 import type { MemberView } from '../client/member-view.ts';
 import type { Exchange } from './exchange.ts';
 import { JobMetrics } from './job-metrics.ts';
+import { registerProcessMetrics } from './metric-types.ts';
 import type { Turnstile } from './turnstile.ts';
 import type { WatchHub } from './watch-hub.ts';
 
@@ -31,20 +32,20 @@ export class GatewayMetrics {
   readonly #leads: Gauge;
   readonly #indexes: Gauge;
   readonly #lease: Gauge;
-  readonly #reads: Gauge;
-  readonly #readRounds: Gauge;
-  readonly #messages: Gauge;
-  readonly #syncs: Gauge;
-  readonly #troubles: Readonly<Record<'each' | 'all', Gauge>>;
+  readonly #reads: Counter;
+  readonly #readRounds: Counter;
+  readonly #messages: Counter;
+  readonly #syncs: Counter;
+  readonly #troubles: Readonly<Record<'each' | 'all', Counter>>;
   readonly #figures: Gauge;
   /** Those that have a row for each server. */
-  readonly #ofServers: Gauge[] = [];
+  readonly #ofServers: (Gauge | Counter)[] = [];
   readonly #jobs: JobMetrics;
   readonly #idempotency: Readonly<Record<'keys' | 'bytes' | 'window', Gauge>>;
 
   constructor(observed: Observed) {
     const registers = [this.#registry];
-    collectDefaultMetrics({ register: this.#registry });
+    registerProcessMetrics(this.#registry);
     this.#durations = new Histogram({
       name: 'gossip_raft_http_request_seconds',
       help: 'Time from a request to its answer',
@@ -64,24 +65,29 @@ export class GatewayMetrics {
     this.#leads = gauge('server_leads', 'Whether the server leads', ['server']);
     this.#indexes = gauge('server_index', 'Log indexes of the server', ['server', 'kind']);
     this.#lease = gauge('server_lease_remaining_seconds', 'Rest of the lease', ['server']);
-    this.#reads = gauge(
+    this.#reads = this.#counter(
       'server_reads_total',
       'Reads of keys since the server started, by what they rested on',
       ['server', 'kind'],
     );
-    this.#readRounds = gauge(
+    this.#readRounds = this.#counter(
       'server_read_rounds_total',
       'Rounds of messages that were needed only to confirm reads; a lease read needs none',
       ['server'],
     );
-    this.#messages = gauge('server_messages_total', 'Messages to others', ['server', 'kind']);
-    this.#syncs = gauge('server_log_syncs_total', 'Groups of entries on its disk', ['server']);
+    this.#messages = this.#counter('server_messages_total', 'Messages to others', [
+      'server',
+      'kind',
+    ]);
+    this.#syncs = this.#counter('server_log_syncs_total', 'Groups of entries on its disk', [
+      'server',
+    ]);
     this.#troubles = {
-      each: gauge('server_troubled_messages_total', 'Dropped or delayed on purpose', [
+      each: this.#counter('server_troubled_messages_total', 'Dropped or delayed on purpose', [
         'server',
         'how',
       ]),
-      all: gauge('troubled_messages_total', 'Those of all servers together', ['how']),
+      all: this.#counter('troubled_messages_total', 'Those of all servers together', ['how']),
     };
     this.#figures = gauge(
       'server_machine',
@@ -95,6 +101,14 @@ export class GatewayMetrics {
       window: gauge('server_idempotency_window_seconds', 'How far back they go', ['server']),
     };
     this.#showNow(observed);
+  }
+
+  /** Creates a counter that mirrors a server's count: each scrape resets and increments it. */
+  #counter(name: string, help: string, labelNames: string[]): Counter {
+    const registers = [this.#registry];
+    const counter = new Counter({ name: `gossip_raft_${name}`, help, labelNames, registers });
+    if (labelNames.includes('server')) this.#ofServers.push(counter);
+    return counter;
   }
 
   /** What is looked at when somebody asks. */
@@ -137,8 +151,9 @@ export class GatewayMetrics {
     this.#term.set(term);
     const troubled = (count: 'messagesDropped' | 'messagesDelayed'): number =>
       members.reduce((sum, { counters }) => sum + (counters?.[count] ?? 0), 0);
-    this.#troubles.all.set({ how: 'dropped' }, troubled('messagesDropped'));
-    this.#troubles.all.set({ how: 'delayed' }, troubled('messagesDelayed'));
+    this.#troubles.all.reset();
+    this.#troubles.all.inc({ how: 'dropped' }, troubled('messagesDropped'));
+    this.#troubles.all.inc({ how: 'delayed' }, troubled('messagesDelayed'));
     // What was said of a server that is a member no more would be said for ever.
     for (const gauge of this.#ofServers) gauge.reset();
     for (const { id: server, reachable, fact, counters, figures, ...member } of members) {
@@ -158,18 +173,18 @@ export class GatewayMetrics {
   }
 
   #observeReads(server: string, counters: NonNullable<MemberView['counters']>): void {
-    this.#reads.set({ server, kind: 'lease' }, counters.leaseReads);
-    this.#reads.set({ server, kind: 'quorum' }, counters.quorumReads);
-    this.#reads.set({ server, kind: 'bounded' }, counters.boundedReads);
-    this.#reads.set({ server, kind: 'local' }, counters.localReads);
-    this.#reads.set({ server, kind: 'refused' }, counters.refusedReads);
-    this.#readRounds.set({ server }, counters.readRounds);
-    this.#syncs.set({ server }, counters.logSyncs);
+    this.#reads.inc({ server, kind: 'lease' }, counters.leaseReads);
+    this.#reads.inc({ server, kind: 'quorum' }, counters.quorumReads);
+    this.#reads.inc({ server, kind: 'bounded' }, counters.boundedReads);
+    this.#reads.inc({ server, kind: 'local' }, counters.localReads);
+    this.#reads.inc({ server, kind: 'refused' }, counters.refusedReads);
+    this.#readRounds.inc({ server }, counters.readRounds);
+    this.#syncs.inc({ server }, counters.logSyncs);
     for (const [kind, count] of Object.entries(counters.messagesByKind)) {
-      this.#messages.set({ server, kind }, count);
+      this.#messages.inc({ server, kind }, count);
     }
-    this.#troubles.each.set({ server, how: 'dropped' }, counters.messagesDropped);
-    this.#troubles.each.set({ server, how: 'delayed' }, counters.messagesDelayed);
+    this.#troubles.each.inc({ server, how: 'dropped' }, counters.messagesDropped);
+    this.#troubles.each.inc({ server, how: 'delayed' }, counters.messagesDelayed);
     const { keys, bytes, window } = this.#idempotency;
     keys.set({ server }, counters.idempotencyKeys);
     bytes.set({ server }, counters.idempotencyBytes);
@@ -177,16 +192,16 @@ export class GatewayMetrics {
   }
 }
 
-/** Looked at when somebody asks. */
-const collected = (name: string, help: string, read: () => number): Gauge =>
-  new Gauge({
-    name,
-    help,
-    registers: [],
-    collect() {
-      this.set(read());
-    },
-  });
+/** Creates a metric that is read at each scrape: a counter if its name ends in `_total`. */
+function collected(name: string, help: string, read: () => number): Gauge | Counter {
+  const collect = (): void => {
+    metric.reset();
+    metric.inc(read());
+  };
+  const options = { name, help, registers: [], collect };
+  const metric = name.endsWith('_total') ? new Counter(options) : new Gauge(options);
+  return metric;
+}
 
 /** As metrics are written everywhere. */
 const inSnakeCase = (name: string): string =>

@@ -94,6 +94,11 @@ export class JobDispatcher {
     return this.#waiting.countFor(queue);
   }
 
+  /** Names of the queues that have waiting claim requests. */
+  awaitedQueues(): Iterable<string> {
+    return this.#waiting.queues();
+  }
+
   open(listener: DeskListener): Desk {
     const desk: Opened = { listener, isClosed: false };
     this.#desks.add(desk);

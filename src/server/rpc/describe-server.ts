@@ -1,15 +1,13 @@
 import { idempotencyFigures } from '../../host/admission.ts';
 import { ReadGate } from '../../host/read-gate.ts';
+import { upgradeSentence } from '../../host/upgrading.ts';
 import { figuresOf } from '../../machines/frame/figures.ts';
-import { jobStates } from '../../machines/jobs/job.ts';
-import { oldestReadyAtMs } from '../../machines/jobs/reading.ts';
-import { type JobsState, jobsSlot } from '../../machines/jobs/state.ts';
 import { version } from '../../package.ts';
 import type { DescribeServerReply } from '../../transport/generated/gossipraft/DescribeServerReply.ts';
 import type { DescribeServerRequest__Output as DescribeServerRequest } from '../../transport/generated/gossipraft/DescribeServerRequest.ts';
 import type { Description } from '../../transport/generated/gossipraft/Description.ts';
-import type { QueueActivity } from '../../transport/generated/gossipraft/QueueActivity.ts';
 import { writeConfig, writeGossipEntry } from '../../transport/wire-gossip.ts';
+import { describeQueues } from '../queue-activity.ts';
 import type { ServerContext } from '../server-context.ts';
 import type { Unary } from './handlers.ts';
 
@@ -28,8 +26,8 @@ export const describeServer = (
       return;
     }
     const description = describe(context, gate.leaseRemainingMs());
-    const queues = wantsQueues ? queuesOf(context) : [];
-    reply({ description: { ...description, queues } });
+    const queues = wantsQueues ? describeQueues(context) : {};
+    reply({ description: { ...description, ...queues } });
   };
 };
 
@@ -65,9 +63,11 @@ function describe(context: ServerContext, leaseRemainingMs: number): Description
   const { host, transport, startedAtWallMs, counters, foreigners } = context;
   const { openChanges, isRecovering, damagedFiles, isDiskFull } = context;
   const { leader, facts } = host.view().describe(host.now());
+  const upgradeOutage = upgradeSentence(context);
   return {
     ...inBrief(context),
     ...(leader === undefined ? {} : { leader }),
+    ...(upgradeOutage === undefined ? {} : { upgradeOutage }),
     facts: facts.map(writeGossipEntry),
     connectedPeers: [...transport.connectedPeers()],
     startedAtWallMs,
@@ -90,19 +90,4 @@ function describe(context: ServerContext, leaseRemainingMs: number): Description
     callers: [...context.callers].slice(0, callersToldMax),
     staleJobTokens: context.meter.staleTokens,
   };
-}
-
-function queuesOf({ meter, dispatcher, applyLoop, clock }: ServerContext): QueueActivity[] {
-  const { table } = applyLoop.state.states[jobsSlot.name] as JobsState;
-  return meter.activity().map(activity => {
-    const lines = table.queue(activity.queue);
-    const nowMs = clock.wallNow();
-    const oldestMs = (lines && oldestReadyAtMs(table, lines)) ?? nowMs;
-    return {
-      ...activity,
-      oldestReadyAgeMs: Math.max(0, nowMs - oldestMs),
-      waitingWorkers: dispatcher.waitingFor(activity.queue),
-      depths: Object.fromEntries(jobStates.map(state => [state, lines?.countOf(state) ?? 0])),
-    };
-  });
 }

@@ -30,8 +30,11 @@ export interface Description {
   'queues'?: (_gossipraft_QueueActivity)[];
   'staleJobTokens'?: (number | string | Long);
   'leadsTerm'?: (number | string | Long);
+  'upgradeOutage'?: (string);
+  'omittedQueues'?: (number);
   '_leader'?: "leader";
   '_leadsTerm'?: "leadsTerm";
+  '_upgradeOutage'?: "upgradeOutage";
 }
 
 export interface Description__Output {
@@ -55,6 +58,9 @@ export interface Description__Output {
   'queues': (_gossipraft_QueueActivity__Output)[];
   'staleJobTokens': (number);
   'leadsTerm'?: (number);
+  'upgradeOutage'?: (string);
+  'omittedQueues': (number);
   '_leader'?: "leader";
   '_leadsTerm'?: "leadsTerm";
+  '_upgradeOutage'?: "upgradeOutage";
 }

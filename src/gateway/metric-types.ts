@@ -1,0 +1,48 @@
+import { collectDefaultMetrics, type Metric, type Registry } from 'prom-client';
+
+type Labels = Readonly<Record<string, string>>;
+type Sample = { readonly metricName: string; readonly labels: Labels; readonly value: number };
+
+/** A histogram whose buckets a server has counted. prom-client only accepts single observations. */
+export class RemoteHistogram {
+  readonly #name: string;
+  readonly #bounds: readonly number[];
+  #samples: Sample[] = [];
+
+  constructor(registry: Registry, name: string, help: string, bounds: readonly number[]) {
+    this.#name = name;
+    this.#bounds = bounds;
+    const get = () => ({ name, help, type: 'histogram', values: this.#samples });
+    registry.registerMetric({ name, get } as unknown as Metric);
+  }
+
+  reset(): void {
+    this.#samples = [];
+  }
+
+  /** Adds a series. `counts` is not cumulative: one element per bound, then one for the rest. */
+  add(labels: Labels, counts: readonly number[], sum: number): void {
+    let total = 0;
+    for (const [index, count] of counts.entries()) {
+      total += count;
+      this.#addSample('bucket', { ...labels, le: String(this.#bounds[index] ?? '+Inf') }, total);
+    }
+    this.#addSample('sum', labels, sum);
+    this.#addSample('count', labels, total);
+  }
+
+  #addSample(suffix: string, labels: Labels, value: number): void {
+    this.#samples.push({ metricName: `${this.#name}_${suffix}`, labels, value });
+  }
+}
+
+/** Registers the `process_` and `nodejs_` metrics. */
+export function registerProcessMetrics(registry: Registry): void {
+  collectDefaultMetrics({ register: registry });
+  // Prometheus forbids the suffix _total on gauges. These values can fall, so they are not
+  // counters either, and dashboards rely on their names.
+  for (const kind of ['handles', 'requests', 'resources']) {
+    const metric = registry.getSingleMetric(`nodejs_active_${kind}_total`);
+    if (metric !== undefined) Object.assign(metric, { type: 'untyped' });
+  }
+}
