@@ -5,8 +5,13 @@ import type { AgentMemory, AgentOptions } from '../agent/agent.ts';
 import { overwrite } from '../agent/overwrite.ts';
 import { startOf } from '../agent/processes/process-record.ts';
 import { bootId } from '../agent/processes/process-table.ts';
+import { StartupError } from '../errors/startup-error.ts';
+import { tryLock } from '../storage/flock.ts';
 
 /* What an agent leaves in the folder of its server, for the one that comes next. */
+
+/** A killed process closes its files shortly after it appears dead. */
+const lockTimeoutMs = 2000;
 
 type Owner = { readonly pid: number; readonly startedAt: string | undefined };
 
@@ -20,7 +25,21 @@ export async function takeOver(folder: string): Promise<void> {
   const isAlive = (): boolean => startedAt !== undefined && startOf(pid) === startedAt;
   if (isAlive()) process.kill(pid, 'SIGKILL');
   while (isAlive()) await wait(10);
+  await lockUntilExit(folder);
   write({ pid: process.pid, startedAt: startOf(process.pid) });
+}
+
+/** An agent in another PID namespace can be neither seen nor killed, but its lock is visible. */
+async function lockUntilExit(folder: string): Promise<void> {
+  const deadlineMs = performance.now() + lockTimeoutMs;
+  while (tryLock(folder, 'exclusive') === undefined) {
+    if (performance.now() > deadlineMs) {
+      throw new StartupError(
+        `${folder} is in use by another agent, probably in another container; stop that agent`,
+      );
+    }
+    await wait(10);
+  }
 }
 
 export function memoryIn(folder: string): Pick<AgentOptions, 'boot' | 'memory' | 'keepMemory'> {

@@ -1,3 +1,4 @@
+import { randomUUID } from 'node:crypto';
 import { createWriteStream, existsSync, renameSync, rmSync } from 'node:fs';
 import { resolve } from 'node:path';
 import { Readable } from 'node:stream';
@@ -7,7 +8,7 @@ import { splitJsonArray } from '../codec/split-json-array.ts';
 import { StartupError } from '../errors/startup-error.ts';
 import { firstOfPeople } from '../machines/keys/reserved.ts';
 import { type KeysState, keysSlot } from '../machines/keys/state.ts';
-import { demandUnlocked } from '../storage/directory-lock.ts';
+import { lockDirectoryForReading } from '../storage/directory-lock.ts';
 import { demandDataDirectory, objectsOf, type Survey, surveyDirectory } from './survey.ts';
 
 /**
@@ -18,10 +19,14 @@ export async function exportDirectory(directory: string, file: string): Promise<
   const [path, target] = [resolve(directory), resolve(file)];
   demandDataDirectory(path);
   if (existsSync(target)) throw new StartupError(`${target} is there already; name another file`);
-  demandUnlocked(path);
+  const lock = lockDirectoryForReading(path);
+  await writeExport(path, target).finally(() => lock.release());
+}
+
+async function writeExport(path: string, target: string): Promise<void> {
   const survey = await surveyDirectory(path);
   const missing = [...survey.problems];
-  const part = `${target}.part`;
+  const part = `${target}.${randomUUID()}.part`;
   const counts = { keys: 0, objects: 0 };
   try {
     const lines = Readable.from(linesOf(survey, missing, counts));

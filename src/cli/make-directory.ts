@@ -1,13 +1,16 @@
-import { rmSync } from 'node:fs';
+import { existsSync, readdirSync, rmdirSync, statSync } from 'node:fs';
 import type { Config, DirectoryId } from '../consensus/types.ts';
 import { StartupError } from '../errors/startup-error.ts';
 import { floorBeyond, raisedState } from '../machines/frame/raised-state.ts';
 import type { ReplicatedState } from '../machines/frame/replicated-state.ts';
 import { captureState } from '../machines/frame/state-records.ts';
 import type { ArchivedBatch } from '../storage/archive-file.ts';
-import { openDataDirectory } from '../storage/data-directory.ts';
+import { createDataDirectory, openDataDirectory } from '../storage/data-directory.ts';
+import { lockDirectory } from '../storage/directory-lock.ts';
 import { nodeFileSystem } from '../storage/file-system.ts';
+import { installState, isPendingInstall } from '../storage/install-state.ts';
 import { JournalArchive } from '../storage/journal-archive.ts';
+import { isDatabaseFile, isStateFile } from '../storage/owned-files.ts';
 import { keepFetched, writeSnapshot } from '../storage/snapshot-file.ts';
 import type { LogIndex, Position } from '../words.ts';
 import { countMax } from '../words.ts';
@@ -40,15 +43,61 @@ export async function makeDirectory(
   owner: Owner,
   content: DirectoryContent,
 ): Promise<void> {
+  const isNew = !existsSync(path);
+  createDataDirectory(path, nodeFileSystem);
+  const lock = lockDirectory(path);
+  try {
+    assertNoServerState(path);
+    await replaceState(path, owner, content);
+  } finally {
+    lock.release();
+    if (isNew && readdirSync(path).length === 0) rmdirSync(path);
+  }
+}
+
+/** Throws a StartupError if the directory holds a server's state. Other files do not count. */
+export function assertNoServerState(path: string): void {
+  if (!existsSync(path)) return;
+  if (!statSync(path).isDirectory()) {
+    throw new StartupError(`${path} is not a directory; move it away, or pass another --data-dir`);
+  }
+  const found = readdirSync(path).find(
+    name => isStateFile(name) || isDatabaseFile(name) || isPendingInstall(name),
+  );
+  if (found === undefined) return;
+  throw new StartupError(
+    `${path} holds something already (a server may run in it): ${found}; restore into a new ` +
+      "place with --data-dir, or remove the server's files first",
+  );
+}
+
+/**
+ * Replaces the state in a directory that the caller has locked. Returns the directory that holds
+ * the previous state, if there was any.
+ */
+export async function replaceState(
+  path: string,
+  owner: Owner,
+  content: DirectoryContent,
+): Promise<string | undefined> {
   const position = { ...content.position, index: floorBeyond(content.position.index) as LogIndex };
   // Beyond that its servers would refuse each other's messages.
   if (floorBeyond(position.index) > countMax) {
     throw new StartupError('the log has been restored too often: its numbers would not suffice');
   }
-  await fill(path, owner, content, position).catch((error: unknown) => {
-    rmSync(path, { recursive: true, force: true });
-    throw error;
-  });
+  try {
+    return await installState(nodeFileSystem, path, staging =>
+      fill(staging, owner, content, position),
+    );
+  } catch (cause) {
+    const { code } = cause as NodeJS.ErrnoException;
+    if (code !== 'ENOSPC' && code !== 'EDQUOT') throw cause;
+    throw new StartupError(
+      `${path} has too little free space for the new state (${code}); no data was lost. ` +
+        'Free some space or enlarge the volume, then run the command again',
+      { cause },
+    );
+  }
 }
 
 async function fill(
@@ -57,7 +106,7 @@ async function fill(
   { state, batches, origin, configOf }: DirectoryContent,
   position: Position,
 ): Promise<void> {
-  const opened = openDataDirectory(path, owner, nodeFileSystem);
+  const opened = await openDataDirectory(path, owner, nodeFileSystem);
   try {
     const archive = await JournalArchive.open(nodeFileSystem, path, opened.metadata);
     await archive.add(batches(), position.index);

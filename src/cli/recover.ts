@@ -1,6 +1,5 @@
 import { randomUUID } from 'node:crypto';
-import { rmSync } from 'node:fs';
-import { basename, dirname, resolve } from 'node:path';
+import { basename, resolve } from 'node:path';
 import { createInterface } from 'node:readline/promises';
 import { addressText } from '../addresses.ts';
 import { type LoadedConfiguration, loadConfiguration } from '../config/load-configuration.ts';
@@ -8,10 +7,12 @@ import type { Config } from '../consensus/types.ts';
 import { StartupError } from '../errors/startup-error.ts';
 import { figureIn, figuresOf } from '../machines/frame/figures.ts';
 import type { ArchivedBatch } from '../storage/archive-file.ts';
-import { lockDirectory } from '../storage/directory-lock.ts';
-import { type FileSystem, nodeFileSystem } from '../storage/file-system.ts';
+import { createDataDirectory } from '../storage/data-directory.ts';
+import { lockDirectory, lockDirectoryForReading } from '../storage/directory-lock.ts';
+import { nodeFileSystem } from '../storage/file-system.ts';
+import { finishInstall, isPendingInstall } from '../storage/install-state.ts';
 import type { ClusterId, NodeId, Term } from '../words.ts';
-import { type DirectoryContent, makeDirectory } from './make-directory.ts';
+import { type DirectoryContent, replaceState } from './make-directory.ts';
 import {
   demandDataDirectory,
   lastSeqOf,
@@ -26,61 +27,42 @@ type Options = { readonly config: string; readonly dryRun?: boolean; readonly ye
 
 /**
  * `gossip-raft recover DIRECTORY`: makes a new cluster out of what one server of an old one held,
- * for when a majority of the old one is lost for good. The directory is kept under another name.
+ * for when a majority of the old one is lost for good. The old state is kept in a subdirectory.
  */
 export async function recover(directory: string, options: Options): Promise<void> {
   const path = resolve(directory);
   demandDataDirectory(path);
-  const lock = lockDirectory(path);
-  const made = `${path}.recovering`;
-  let clusterId: string | undefined;
+  const isDryRun = options.dryRun === true;
+  if (!isDryRun) createDataDirectory(path, nodeFileSystem);
+  const lock = isDryRun ? lockDirectoryForReading(path) : lockDirectory(path);
   try {
-    clusterId = await makeBeside(path, made, options);
+    if (!isDryRun && nodeFileSystem.list(path).some(isPendingInstall)) {
+      await finishInstall(nodeFileSystem, path);
+      print(`completed the interrupted restore or recovery of ${path}`);
+    } else await recoverLocked(path, options);
   } finally {
     lock.release();
   }
-  if (clusterId === undefined) return;
-  const kept = `${path}.before-recovery-${new Date().toISOString().replaceAll(':', '-')}`;
-  putInPlace(nodeFileSystem, made, path, kept);
-  print(`${path} is now the only server of a new cluster (${clusterId})`);
-  print(`what was there is in ${kept}`);
 }
 
-/** What is said to be done is there after a power loss, too. */
-export function putInPlace(
-  fileSystem: Pick<FileSystem, 'rename' | 'syncDirectory'>,
-  made: string,
-  path: string,
-  kept: string,
-): void {
-  fileSystem.rename(path, kept);
-  fileSystem.rename(made, path);
-  fileSystem.syncDirectory(dirname(path));
-}
-
-/** Makes the new directory; returns the identity of the new cluster, but none of a dry run. */
-async function makeBeside(
-  path: string,
-  made: string,
-  options: Options,
-): Promise<string | undefined> {
+async function recoverLocked(path: string, options: Options): Promise<void> {
   const survey = await surveyDirectory(path);
   const nodeId = survey.metadata?.nodeId ?? basename(path);
   print(await describe(survey, nodeId, path));
   await demandContent(survey, path);
   if (options.dryRun === true) {
     print('this was a dry run: nothing was changed');
-    return undefined;
+    return;
   }
   const configuration = loadConfiguration(resolve(options.config));
   const { clusterName } = configuration;
   const address = addressIn(configuration, nodeId);
   await demandConsent(options.yes === true, path);
   const clusterId = randomUUID() as string as ClusterId;
-  rmSync(made, { recursive: true, force: true });
   const content = contentOf(survey, { clusterId, nodeId, address });
-  await makeDirectory(made, { clusterName, nodeId }, content);
-  return clusterId;
+  const kept = await replaceState(path, { clusterName, nodeId }, content);
+  print(`${path} is now the only server of a new cluster (${clusterId})`);
+  print(`what was there is in ${kept}`);
 }
 
 function print(text: string): void {

@@ -1,4 +1,4 @@
-import { existsSync, readdirSync, statSync } from 'node:fs';
+import { existsSync, statSync } from 'node:fs';
 import { join, resolve } from 'node:path';
 import { Presets, SingleBar } from 'cli-progress';
 import { MalformedBytes } from '../codec/byte-reader.ts';
@@ -12,7 +12,7 @@ import { type BackupHeader, backupHeader, readBackup } from '../storage/backup-f
 import { BackupCount } from '../storage/backup-items.ts';
 import { nodeFileSystem } from '../storage/file-system.ts';
 import { DamagedFile } from '../storage/frames.ts';
-import { type DirectoryContent, makeDirectory } from './make-directory.ts';
+import { assertNoServerState, type DirectoryContent, makeDirectory } from './make-directory.ts';
 
 type Options = {
   readonly config: string;
@@ -23,7 +23,7 @@ type Options = {
 
 /**
  * `gossip-raft restore FILE`: makes the data directories of a new cluster that holds what the file
- * holds. Nothing may run in them, and nothing may be in them; so nothing is overwritten or mixed.
+ * holds. The directories must not hold a server's state; other files in them are left alone.
  */
 export async function restoreBackup(file: string, options: Options): Promise<void> {
   const path = resolve(file);
@@ -32,7 +32,7 @@ export async function restoreBackup(file: string, options: Options): Promise<voi
   const root = options.dataDir === undefined ? configuration.dataRoot : resolve(options.dataDir);
   const names = namesIn(configuration, options.server ?? []);
   const directories = names.map(name => join(root, name));
-  directories.forEach(requireEmpty);
+  directories.forEach(assertNoServerState);
   const bar = new SingleBar(
     { format: '{bar} {percentage}% of {name}, {eta_formatted} left' },
     Presets.shades_classic,
@@ -65,14 +65,6 @@ function namesIn({ nodes, path }: LoadedConfiguration, wanted: readonly string[]
     throw new StartupError(`there is no server "${unknown}" in ${path}; it lists ${known.join()}`);
   }
   return wanted.length === 0 ? known : [...wanted];
-}
-
-function requireEmpty(directory: string): void {
-  if (!existsSync(directory) || readdirSync(directory).length === 0) return;
-  throw new StartupError(
-    `${directory} holds something already (a server may run in it); restore into a new place ` +
-      'with --data-dir, or remove it first',
-  );
 }
 
 type Whole = { readonly header: BackupHeader; readonly content: DirectoryContent };

@@ -15,11 +15,13 @@ import { type LoadedState, loadState } from '../server/load-state.ts';
 import { processTimers } from '../server/real-world.ts';
 import type { ArchivedBatch } from '../storage/archive-file.ts';
 import { type LogFile, nodeFileSystem } from '../storage/file-system.ts';
+import { isPendingInstall } from '../storage/install-state.ts';
 import { JournalArchive } from '../storage/journal-archive.ts';
 import { logBase } from '../storage/log-base.ts';
 import type { LogTail } from '../storage/log-tail.ts';
 import { DurableJsonAdapter } from '../storage/metadata.ts';
 import type { MetadataDocument } from '../storage/metadata-document.ts';
+import { isStateFile } from '../storage/owned-files.ts';
 import { type LogFiles, readLogFiles } from '../storage/read-log-files.ts';
 import { readOnly } from '../storage/read-only.ts';
 import { directoryIdIn, firstIndexOf } from '../storage/segment.ts';
@@ -54,7 +56,7 @@ export function demandDataDirectory(path: string): void {
   if (!stat.isDirectory()) {
     throw new StartupError(`${path} is no directory; name the data directory of a server`);
   }
-  const isOurs = (name: string): boolean => /^metadata\.json$|\.(wal|snap|jrn)$/.test(name);
+  const isOurs = (name: string): boolean => isStateFile(name) || isPendingInstall(name);
   if (fileSystem.list(path).some(isOurs)) return;
   throw new StartupError(
     `${path} holds nothing of a server; name the data directory of one, like data/n0`,
@@ -63,6 +65,12 @@ export function demandDataDirectory(path: string): void {
 
 /** Reads a directory in which no server runs; the log is read into memory. */
 export async function surveyDirectory(directory: string): Promise<Survey> {
+  if (fileSystem.list(directory).some(isPendingInstall)) {
+    throw new StartupError(
+      `a restore or recovery of ${directory} was interrupted; start the server, or run ` +
+        '"gossip-raft recover" on the directory, to complete it',
+    );
+  }
   const problems: string[] = [];
   const metadata = readMetadata(directory, problems);
   const loaded = await loadState(directory, text => problems.push(text));

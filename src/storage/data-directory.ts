@@ -4,9 +4,11 @@ import { dirname, join } from 'node:path';
 import { StartupError } from '../errors/startup-error.ts';
 import { type DirectoryLock, lockDirectory, sweepDrafts } from './directory-lock.ts';
 import type { FileSystem } from './file-system.ts';
+import { finishInstall } from './install-state.ts';
 import { makeFolder } from './make-folder.ts';
 import { DurableJsonAdapter, Metadata } from './metadata.ts';
 import { newDocument } from './metadata-document.ts';
+import { isStateFile, isTemporaryFile } from './owned-files.ts';
 
 export type DataDirectory = {
   readonly path: string;
@@ -19,14 +21,16 @@ export type DataDirectory = {
 type Owner = { readonly clusterName: string; readonly nodeId: string };
 
 /** Opens the data directory of a server, or creates it; it belongs to one process at a time. */
-export function openDataDirectory(
+export async function openDataDirectory(
   path: string,
   owner: Owner,
   fileSystem: FileSystem,
-): DataDirectory {
-  create(path, fileSystem);
-  const lock = lockDirectory(path);
+  beforeWrite?: () => void,
+): Promise<DataDirectory> {
+  createDataDirectory(path, fileSystem);
+  const lock = lockDirectory(path, beforeWrite);
   try {
+    await finishInstall(fileSystem, path);
     sweep(path, fileSystem);
     return { path, lock, ...openMetadata(path, owner, fileSystem) };
   } catch (error) {
@@ -35,7 +39,8 @@ export function openDataDirectory(
   }
 }
 
-function create(path: string, fileSystem: FileSystem): void {
+/** Creates the directory if it is missing. Throws a StartupError unless it is writable. */
+export function createDataDirectory(path: string, fileSystem: FileSystem): void {
   try {
     if (makeFolder(path)) fileSystem.syncDirectory(dirname(path));
     accessSync(path, constants.R_OK | constants.W_OK | constants.X_OK);
@@ -50,7 +55,7 @@ function create(path: string, fileSystem: FileSystem): void {
 /** Files that were being made when their process died: none of them was ever relied on. */
 function sweep(path: string, fileSystem: FileSystem): void {
   const names = fileSystem.list(path);
-  for (const name of names) if (/\.(new|part)$/.test(name)) fileSystem.remove(join(path, name));
+  for (const name of names) if (isTemporaryFile(name)) fileSystem.remove(join(path, name));
   sweepDrafts(path, names);
 }
 
@@ -62,7 +67,7 @@ function openMetadata(
   const file = join(path, 'metadata.json');
   const adapter = new DurableJsonAdapter(file, fileSystem);
   const isNew = adapter.read() === null;
-  const strays = fileSystem.list(path).filter(name => /\.(wal|snap|jrn)$/.test(name));
+  const strays = fileSystem.list(path).filter(isStateFile);
   if (isNew && strays.length > 0) {
     throw new StartupError(
       `the data directory ${path} holds ${strays[0]} but no metadata.json; ` +

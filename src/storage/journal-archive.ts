@@ -27,6 +27,7 @@ import type { ArchiveFloor } from './metadata-document.ts';
 const writeBytes = mebibyte;
 const temporaryName = 'entries.new';
 const namePattern = /^entries-(\d+)-(\d+)-(\d+)-(\d+)\.jrn$/;
+export const isArchiveName = (name: string): boolean => namePattern.test(name);
 /** Beyond this a file is closed and the next one begun. */
 const fileMaxBytes = 16 * mebibyte;
 

@@ -41,12 +41,12 @@ export async function openServerStorage<Loaded extends LoadedSnapshot>(options: 
   try {
     const disk = options.fileSystem ?? nodeFileSystem;
     const space = new DiskSpace(disk, path, options.reserveBytes);
-    space.makeRoomToStart();
     const fileSystem = space.withReserve();
-    const directory = openDataDirectory(
+    const directory = await openDataDirectory(
       path,
       { clusterName: options.clusterName, nodeId: options.nodeId },
       fileSystem,
+      () => space.makeRoomToStart(),
     );
     const open = async () => {
       const loaded = await options.load(path);

@@ -5,7 +5,8 @@ import type { FileSystem } from './file-system.ts';
  * What a server would have to remove although somebody may want it back (a log that is damaged, or
  * entries that were committed) goes into a folder of its own, for people.
  */
-const namePattern = /^damaged-/;
+const namePattern = /^damaged-\d{4}-\d\d-\d\dT\d\d-\d\d-\d\d\.\d{3}Z$/;
+export const isQuarantineName = (name: string): boolean => namePattern.test(name);
 /** Older ones go: a disk that damages a file a day shall not fill up with them. */
 const foldersMax = 4;
 
@@ -33,7 +34,7 @@ export async function setAside(
 }
 
 async function dropOldest(fileSystem: FileSystem, directory: string): Promise<void> {
-  const names = fileSystem.list(directory).filter(name => namePattern.test(name));
+  const names = fileSystem.list(directory).filter(isQuarantineName);
   const old = names.sort().slice(0, Math.max(0, names.length - foldersMax + 1));
   for (const name of old) await fileSystem.inBackground.removeDirectory(join(directory, name));
 }

@@ -15,6 +15,7 @@ const recordMark = Buffer.from('R');
 const writeBytes = 256 * 1024;
 const temporaryName = 'snapshot.new';
 const namePattern = /^snapshot-(\d{16})(-fetched)?\.snap$/;
+export const isSnapshotName = (name: string): boolean => namePattern.test(name);
 
 export type SnapshotHeader = {
   readonly clusterName: string;

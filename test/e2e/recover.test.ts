@@ -1,5 +1,5 @@
 import { execFile } from 'node:child_process';
-import { cpSync, existsSync, readdirSync, readFileSync, rmSync } from 'node:fs';
+import { cpSync, readdirSync, readFileSync, rmSync } from 'node:fs';
 import { join } from 'node:path';
 import { promisify } from 'node:util';
 import test from 'ava';
@@ -146,6 +146,9 @@ test.serial(
     const config = join(cluster.folder, 'n0.json');
     const refused = await cli('recover', damaged, '--config', config, '--yes');
     t.is(refused.code, 1, refused.output);
-    t.false(existsSync(`${damaged}.recovering`));
+    t.deepEqual(
+      readdirSync(damaged),
+      namesBefore.filter(name => name !== 'metadata.json'),
+    );
   },
 );

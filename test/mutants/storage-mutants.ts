@@ -9,6 +9,34 @@ const reading = 'storage/read-log-files.ts';
 /** Files that forget, or believe what they should not. */
 export const storageMutants: readonly Mutant[] = [
   mutant(
+    'data directory: the lock admits a server while a reader holds it',
+    inFile(
+      'storage/directory-lock.ts',
+      "acquire(directory, 'exclusive')",
+      "acquire(directory, 'shared')",
+    ),
+  ),
+  mutant(
+    'data directory: the PID file of a running 0.3.0 server is ignored',
+    inFile('storage/directory-lock.ts', 'return isAlive(owner);', 'return false;'),
+  ),
+  mutant(
+    'data directory: a start deletes foreign temporary files',
+    inFile('storage/owned-files.ts', 'temporaryNames.has(name)', "name.endsWith('.part')"),
+  ),
+  mutant(
+    'data directory: quarantine deletes foreign directories',
+    inFile('storage/set-aside.ts', 'namePattern.test(name)', "name.startsWith('damaged-')"),
+  ),
+  mutant(
+    'data directory: a start ignores an interrupted installation',
+    inFile('storage/data-directory.ts', 'await finishInstall(fileSystem, path);', ''),
+  ),
+  mutant(
+    'data directory: moved files are not synced',
+    inFile('storage/install-state.ts', 'fileSystem.syncDirectory(to);', ''),
+  ),
+  mutant(
     'a reader of the log goes on where it ended, although it was cut there',
     inFile('storage/segment.ts', '  segment.readEnd = undefined;\n', ''),
   ),

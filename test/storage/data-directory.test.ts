@@ -17,8 +17,10 @@ import type { LogIndex, Term } from '../../src/consensus/types.ts';
 import { openDataDirectory } from '../../src/storage/data-directory.ts';
 import { nodeFileSystem } from '../../src/storage/file-system.ts';
 import { openServerStorage } from '../../src/storage/server-storage.ts';
+import { testUnless } from '../fixtures/prerequisites.ts';
 import { until } from '../fixtures/until.ts';
 import { entry } from './crash-points.ts';
+import { dataDirectoryCases } from './data-directory-cases.ts';
 
 const owner = { clusterName: 'test', nodeId: 'n0' };
 
@@ -31,25 +33,27 @@ const sorted = (names: readonly string[]): string[] => names.toSorted((a, b) => 
 const stateOf = (pid: number): string =>
   readFileSync(`/proc/${pid}/stat`, 'utf8').split(') ')[1]?.[0] ?? '';
 
-test('what was being made when a process died is swept at the next start, and nothing else', t => {
+test('what was being made when a process died is swept at the next start, and nothing else', async t => {
   const path = folder(t);
-  openDataDirectory(path, owner, nodeFileSystem).lock.release();
+  (await openDataDirectory(path, owner, nodeFileSystem)).lock.release();
   const dead = ['snapshot.new', 'entries.new', 'metadata.json.new', 'snapshot.part'];
   const drafts = ['lock.999999999', 'lock.dead.999999999'];
   const kept = [`lock.${process.ppid}`, 'new', 'notes.newer', 'lock.txt'];
-  for (const name of [...dead, ...drafts, ...kept]) writeFileSync(join(path, name), '{}');
-  const { lock, isNew } = openDataDirectory(path, owner, nodeFileSystem);
+  const text = JSON.stringify({ pid: 999_999_999, startedAt: '' });
+  for (const name of [...dead, ...drafts, ...kept]) writeFileSync(join(path, name), text);
+  const { lock, isNew } = await openDataDirectory(path, owner, nodeFileSystem);
   t.false(isNew);
   t.deepEqual(sorted(readdirSync(path)), sorted(['lock', 'metadata.json', ...kept]));
   lock.release();
 });
 
-test('a lock whose owner is dead and not yet reaped is none', async t => {
-  if (!existsSync('/proc/self/stat')) {
-    t.log('SKIPPED: this system has no /proc');
-    t.pass();
-    return;
-  }
+for (const { title, play } of dataDirectoryCases) {
+  test(title, t => t.notThrowsAsync(async () => play()));
+}
+
+const testWithProc = testUnless(existsSync('/proc/self/stat') ? undefined : 'there is no /proc');
+
+testWithProc('a lock whose owner is dead and not yet reaped is none', async t => {
   const path = folder(t);
   // The shell becomes a sleep, which never asks for the exit code of its child.
   const parent = spawn('sh', ['-c', 'sleep 0.01 & echo $!; exec sleep 60']);
@@ -58,14 +62,18 @@ test('a lock whose owner is dead and not yet reaped is none', async t => {
   const pid = Number(String(line).trim());
   await until('the owner is a zombie', () => stateOf(pid) === 'Z');
   writeFileSync(join(path, 'lock'), JSON.stringify({ pid, startedAt: '' }));
-  t.notThrows(() => openDataDirectory(path, owner, nodeFileSystem).lock.release());
+  await t.notThrowsAsync(async () =>
+    (await openDataDirectory(path, owner, nodeFileSystem)).lock.release(),
+  );
   writeFileSync(join(path, 'lock'), JSON.stringify({ pid: process.ppid, startedAt: '' }));
-  t.throws(() => openDataDirectory(path, owner, nodeFileSystem), { message: /in use by process/ });
+  await t.throwsAsync(openDataDirectory(path, owner, nodeFileSystem), {
+    message: /in use by process/,
+  });
 });
 
-test('nobody but the owner may read what a server keeps', t => {
+test('nobody but the owner may read what a server keeps', async t => {
   const path = join(folder(t), 'n0');
-  openDataDirectory(path, owner, nodeFileSystem).lock.release();
+  (await openDataDirectory(path, owner, nodeFileSystem)).lock.release();
   t.is(statSync(path).mode & 0o777, 0o700);
   t.is(statSync(join(path, 'metadata.json')).mode & 0o777, 0o600);
 });

@@ -11,6 +11,7 @@ import {
 import { checkBackupDamage } from '../../storage/backup-damage.ts';
 import { checkBitFlips } from '../../storage/bit-flips.ts';
 import { tryAllCrashPoints } from '../../storage/crash-points.ts';
+import { dataDirectoryCases } from '../../storage/data-directory-cases.ts';
 import { checkMetadataCrashes, checkMetadataFlips } from '../../storage/metadata-crashes.ts';
 import { checkRunningLog } from '../../storage/running-log.ts';
 import { checkSnapshotCrashes } from '../../storage/snapshot-crashes.ts';
@@ -20,6 +21,7 @@ import type { Checker } from '../checkers.ts';
 /** Files, and what is lost of them. The cheap ones first. */
 export const checkers: readonly Checker[] = [
   { name: 'writing through', rooms: ['storage'], run: () => brokenCase(writeThroughCases) },
+  { name: 'data directories', rooms: ['storage'], run: () => brokenCase(dataDirectoryCases) },
   {
     name: 'lives of posted objects',
     rooms: ['host', 'storage'],
