@@ -1,18 +1,13 @@
-import { randomUUID } from 'node:crypto';
 import { readFileSync } from 'node:fs';
 import { resolve } from 'node:path';
 import { Presets, SingleBar } from 'cli-progress';
 import type { ClusterClient } from '../client/cluster-client.ts';
-import { splitJsonArray } from '../codec/split-json-array.ts';
 import { StartupError } from '../errors/startup-error.ts';
-import {
-  type RestoredCommand,
-  restoredCommand,
-  UnreadableLine,
-} from '../machines/frame/command-lines.ts';
+import { restoredCommand, UnreadableLine } from '../machines/frame/command-lines.ts';
 import { keyRange } from '../machines/keys/key-range.ts';
-import { only, type Transaction } from '../machines/transaction.ts';
+import type { Transaction } from '../machines/transaction.ts';
 import { snapshotWord } from '../server/text-records.ts';
+import { prepareReplay } from './prepare-replay.ts';
 import { withClient } from './with-client.ts';
 
 const timeoutMs = 30_000;
@@ -52,7 +47,7 @@ export async function restoreText(path: string, options: { config: string }): Pr
   process.stdout.write(`restored from ${commands.length} lines of ${path}${refused}\n`);
 }
 
-function readCommands(path: string): RestoredCommand[] {
+function readCommands(path: string): Transaction[] {
   return textOf(path)
     .split('\n')
     .flatMap((line, place) => {
@@ -64,7 +59,8 @@ function readCommands(path: string): RestoredCommand[] {
         );
       }
       try {
-        return restoredCommand(line) ?? [];
+        const command = restoredCommand(line);
+        return command === undefined ? [] : prepareReplay(command);
       } catch (error) {
         if (!(error instanceof UnreadableLine)) throw error;
         throw new StartupError(`line ${place + 1} of ${path} cannot be read: ${error.message}`);
@@ -91,14 +87,7 @@ async function requireEmpty(client: ClusterClient): Promise<void> {
   );
 }
 
-async function carryOut(client: ClusterClient, command: RestoredCommand): Promise<boolean> {
-  const transaction = command.type === 'putAll' ? appendOf(command.data) : command.transaction;
+async function carryOut(client: ClusterClient, transaction: Transaction): Promise<boolean> {
   const { result } = await client.transact(transaction, { timeoutMs });
   return result.type === 'done';
-}
-
-function appendOf(data: Uint8Array): Transaction {
-  const count = splitJsonArray(data).length;
-  const append = { op: 'journal.append', batchId: randomUUID(), count, data } as const;
-  return only(append);
 }

@@ -14,8 +14,8 @@ import { closedError } from './absence.ts';
 import { GroupCommit } from './group-commit.ts';
 import type { LeaderFinder } from './leader-finder.ts';
 import { LeaderStreams } from './leader-streams.ts';
-import { lateError, type Obstacle, unknownOutcome } from './pending-command.ts';
-import { isElsewhere, refusalError } from './server-calls.ts';
+import { lateError, type Obstacle, rejectionError, unknownOutcome } from './pending-command.ts';
+import { isElsewhere } from './server-calls.ts';
 import type { ServerConnection } from './server-connection.ts';
 import type { ServerDirectory } from './server-directory.ts';
 import { countThatFit, entriesOf } from './shared-entries.ts';
@@ -185,7 +185,10 @@ export class CommandPipeline {
   }
 
   #takeBatch(): Pending[] {
-    const count = countThatFit(this.#waiting, { bytesMax: messageMaxBytes });
+    // Retries go without new requests: a steady stream of rejected ones would starve them.
+    const firstNew = this.#waiting.findIndex(({ sequence }) => sequence === undefined);
+    const countMax = firstNew > 0 ? firstNew : this.#waiting.length;
+    const count = countThatFit(this.#waiting, { bytesMax: messageMaxBytes, countMax });
     const batch = this.#waiting.splice(0, count);
     for (const pending of batch) {
       if (pending.sequence !== undefined) continue;
@@ -230,14 +233,13 @@ export class CommandPipeline {
   }
 
   #reject(puts: readonly Pending[], refused: Refused | null | undefined): void {
-    const text = `the leader refused the request: ${refused?.detail ?? 'it gave no reason'}`;
-    const code = refused ? refusalError(refused).code : 'notUnderstood';
     const named = refused?.transactions ?? [];
     for (const pending of puts) {
       // Those that stand in nobody's way are sent again.
       if (named.length > 0 && !named.includes(pending.flight?.place ?? 0)) continue;
       this.#forget(pending);
-      pending.reject(pending.mayHaveEffect ? unknownOutcome(text) : new ClusterError(code, text));
+      const error = rejectionError(refused, pending.flight?.place ?? 0);
+      pending.reject(pending.mayHaveEffect ? unknownOutcome(error.message) : error);
     }
   }
 

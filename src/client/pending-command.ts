@@ -10,6 +10,14 @@ export type Obstacle = 'noLeader' | 'overloaded';
 export const unknownOutcome = (text: string): ClusterError =>
   new ClusterError('outcomeUnknown', `${text}; it may yet be`);
 
+/** The error for the transaction at `index` of a message that the leader refused. */
+export function rejectionError(refused: Refused | null | undefined, index: number): ClusterError {
+  const violation = refused?.violations[refused.transactions.indexOf(index)];
+  if (violation !== undefined) return new ClusterError('invalidOperation', violation);
+  const text = `the leader refused the request: ${refused?.detail ?? 'it gave no reason'}`;
+  return new ClusterError(refused ? refusalError(refused).code : 'notUnderstood', text);
+}
+
 /**
  * What is said of a command whose time has run out. `refusal` is why servers keep us out; `leader`
  * takes commands, and has not come to this one.

@@ -1,12 +1,7 @@
-import {
-  type ByteString,
-  bytesOf,
-  endOfKey,
-  endOfPrefix,
-  utf8BytesOf,
-} from '../codec/byte-string.ts';
+import { type ByteString, bytesOf, endOfPrefix, utf8BytesOf } from '../codec/byte-string.ts';
 import { keyMaxBytes } from '../machines/keys/item.ts';
 import { type KeyRangeQuery, keyRange } from '../machines/keys/key-range.ts';
+import { endOfStoredKey, isLongMigratedKey } from '../machines/keys/migrated-key.ts';
 import type { Answer, Operation, QueryAnswer } from '../machines/machines.ts';
 import { only } from '../machines/transaction.ts';
 import type { ClusterClient } from './cluster-client.ts';
@@ -47,8 +42,8 @@ export class TextKeys {
   ): Promise<string | undefined> {
     keyChecks.get(key, options);
     const { revision = 0 } = options;
-    const start = keyOf(key);
-    const page = await this.#read({ start, end: endOfKey(start), limit: 1, revision });
+    const start = parseStoredKey(key);
+    const page = await this.#read({ start, end: endOfStoredKey(start), limit: 1, revision });
     return textOf(page.items[0]?.value);
   }
 
@@ -76,8 +71,8 @@ export class TextKeys {
   /** Whether there was something to delete. */
   async delete(key: string): Promise<boolean> {
     keyChecks.delete(key);
-    const start = keyOf(key);
-    const range = { start, end: endOfKey(start), wantsPrevious: false };
+    const start = parseStoredKey(key);
+    const range = { start, end: endOfStoredKey(start), wantsPrevious: false };
     const answer = await this.#change({ op: 'keys.delete', ...range });
     return answer?.op === 'keys.delete' && answer.deleted > 0;
   }
@@ -180,6 +175,12 @@ const problems: Readonly<Record<string, string>> = {
   answerTooLarge: 'what was there is larger than 64 KiB',
   reservedKey: 'keys that begin with a zero byte are not for people',
 };
+
+/** Reads and deletes also accept a key that an upgrade has lengthened. */
+function parseStoredKey(text: string): ByteString {
+  const key = utf8BytesOf(text);
+  return isLongMigratedKey(key) ? key : keyOf(text);
+}
 
 function keyOf(text: string): ByteString {
   const key = utf8BytesOf(text);

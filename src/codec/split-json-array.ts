@@ -20,18 +20,6 @@ export function splitJsonArray(bytes: Uint8Array): Uint8Array[] {
   });
 }
 
-/** How many elements `splitJsonArray` would return, for any bytes, without cutting them out. */
-export function countJsonArray(bytes: Uint8Array): number {
-  let count = 0;
-  let begin = bytes.length;
-  for (const end of separators(bytes)) {
-    while (begin < end && isSpace(bytes[begin])) begin += 1;
-    if (begin < end) count += 1;
-    begin = end + 1;
-  }
-  return count;
-}
-
 /** Where the outermost array opens, its commas, and where it closes. */
 function separators(text: Uint8Array): number[] {
   // A Buffer searches with memchr, a plain array byte by byte.

@@ -105,6 +105,18 @@ export const clusterErrors = {
     title: 'Disk full',
     hint: 'Make room on the disk of the leader; reads go on, and writes again when there is some.',
   },
+  invalidOperation: {
+    status: 400,
+    outcome: 'rejected',
+    title: 'Invalid operation',
+    hint: 'Correct the named field and send the request again. Nothing was written.',
+  },
+  responseFailed: {
+    status: 500,
+    outcome: 'rejected',
+    title: 'The server could not produce a response',
+    hint: 'The log of the named server has the cause. Other requests are not affected.',
+  },
   notUnderstood: {
     status: 502,
     outcome: 'rejected',

@@ -1,5 +1,7 @@
 import type { ClaimedJob } from '../client/job-claims.ts';
 import { type ByteString, textOf } from '../codec/byte-string.ts';
+import { readStoredJson } from '../codec/stored-json.ts';
+import { dateMaxMs } from '../machines/input-rules.ts';
 import type { NewJob } from '../machines/jobs/adding.ts';
 import { type Attempt, idOf } from '../machines/jobs/job.ts';
 import type { Answer, QueryAnswer } from '../machines/machines.ts';
@@ -10,7 +12,8 @@ import { rulesBody } from './job-rules.ts';
 type ListedJob = QueryAnswer<'jobs.list'>['jobs'][number];
 type WholeJob = NonNullable<QueryAnswer<'jobs.get'>['found']>;
 
-export const dateOf = (ms: number): string => new Date(ms).toISOString();
+/** Capped at year 9999: releases up to 0.3.0 stored times that `Date` cannot represent. */
+export const dateOf = (ms: number): string => new Date(Math.min(ms, dateMaxMs)).toISOString();
 
 export const listedJob = (job: ListedJob) => ({
   id: idOf(job),
@@ -113,7 +116,7 @@ export function withWritten(
   written: Readonly<Record<string, ByteString | undefined>>,
 ): string {
   const members = Object.entries(written).flatMap(([name, json]) =>
-    json === undefined ? [] : [`,"${name}":${textOf(json)}`],
+    json === undefined ? [] : [`,"${name}":${readStoredJson(json)}`],
   );
   return `${JSON.stringify(body).slice(0, -1)}${members.join('')}}`;
 }

@@ -1,39 +1,14 @@
 import { z } from 'zod';
 import { whole } from '../errors/wrong-value.ts';
-import {
-  errorMaxBytes,
-  nameMaxBytes,
-  numberOfId,
-  ownIdMaxBytes,
-  spanMaxMs,
-} from '../machines/jobs/job.ts';
+import { dateMaxMs, problemOfName, problemOfText } from '../machines/input-rules.ts';
+import { errorMaxBytes, nameMaxBytes, ownIdMaxBytes, spanMaxMs } from '../machines/jobs/job.ts';
 import type { JobPlace } from '../machines/jobs/queue-lines.ts';
 import { jobsPerClaimMax } from '../machines/jobs/working.ts';
 import { textOf } from './fields.ts';
-import { hasHalfCharacter } from './key-parameters.ts';
 
 /* What people may say of jobs, in bodies and parameters. */
 
-/** The last millisecond of the year 9999: later dates have no usual writing. */
-const dateMaxMs = 253_402_300_799_999;
 const datePattern = /^\d{4}-\d\d-\d\dT\d\d:\d\d(?::\d\d(?:\.\d+)?)?(?:Z|[+-]\d\d:\d\d)$/;
-/** In paths and in objects of programs they stand for something else. */
-const misleadingNames: ReadonlySet<string> = new Set(['.', '..', '__proto__']);
-/** What the paths of other requests have in the place of an id. */
-const takenIds: ReadonlySet<string> = new Set(['events']);
-
-function problemOfText(text: string, maxBytes: number): string | undefined {
-  if (text === '') return 'expected a name';
-  if (Buffer.byteLength(text) > maxBytes) return `expected at most ${maxBytes} bytes`;
-  if (hasHalfCharacter(text)) return 'which has half a character in it';
-  return /\p{Cc}/u.test(text) ? 'which has a control character in it' : undefined;
-}
-
-function problemOfName(name: string, maxBytes: number): string | undefined {
-  if (name.includes('/')) return 'which has a slash in it: paths could not name it';
-  if (misleadingNames.has(name)) return 'which means something else in paths and programs';
-  return problemOfText(name, maxBytes);
-}
 
 const textThat =
   (problemOf: (text: string, maxBytes: number) => string | undefined) => (maxBytes: number) =>
@@ -48,10 +23,6 @@ export const jobType = nameUpTo(nameMaxBytes);
 export const workerName = textThat(problemOfText)(2 * nameMaxBytes);
 /** Of a job that is there; it may have come through another door. */
 export const jobId = textThat(problemOfText)(ownIdMaxBytes);
-
-/** Whether it is one that only the cluster gives, or that no path could name. */
-export const isReservedId = (id: string): boolean =>
-  numberOfId(id) !== undefined || takenIds.has(id);
 
 export const wholeFrom = (min: number, max: number) => whole('a whole number', min, max);
 export const milliseconds = (min: number, max = spanMaxMs) => whole('whole milliseconds', min, max);

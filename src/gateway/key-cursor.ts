@@ -1,8 +1,9 @@
 import { type ByteString, byteStringOf, bytesOf, isByteString } from '../codec/byte-string.ts';
-import { keyMaxBytes } from '../machines/keys/item.ts';
+import { storedKeyMaxBytes } from '../machines/keys/migrated-key.ts';
 import { isReserved } from '../machines/keys/reserved.ts';
 
-const textMaxLength = 4096;
+/** A control byte takes six characters in JSON, which are eight in Base64. */
+const textMaxLength = 8 * storedKeyMaxBytes + 32;
 
 /** Where the next page begins, and the revision at which the first one was read. */
 export type Cursor = { readonly revision: number; readonly start: ByteString };
@@ -18,7 +19,7 @@ export function cursorOf(text: string): Cursor | 'none' | undefined {
     const [revision, start] = JSON.parse(Buffer.from(text, 'base64url').toString());
     if (!Number.isSafeInteger(revision) || revision < 1) return undefined;
     // It begins at a key of people's: anything else was made up, and may be no key at all.
-    const isKey = isByteString(start, keyMaxBytes) && start !== '' && !isReserved(start);
+    const isKey = isByteString(start, storedKeyMaxBytes) && start !== '' && !isReserved(start);
     return isKey ? { revision, start } : undefined;
   } catch {
     return undefined;
@@ -32,6 +33,6 @@ export const attachedCursorText = (next: ByteString): string => bytesOf(next).to
 /** Empty: the first page. Undefined when it is no cursor of ours. */
 export function attachedCursorOf(text: string): ByteString | undefined {
   const bytes = Buffer.from(text, 'base64url');
-  const isOurs = bytes.length <= keyMaxBytes && bytes.toString('base64url') === text;
+  const isOurs = bytes.length <= storedKeyMaxBytes && bytes.toString('base64url') === text;
   return isOurs ? byteStringOf(bytes) : undefined;
 }

@@ -1,14 +1,15 @@
 import { z } from 'zod';
 import type { ReadDemand } from '../client/query.ts';
-import { type ByteString, endOfKey, utf8BytesOf } from '../codec/byte-string.ts';
+import { type ByteString, utf8BytesOf } from '../codec/byte-string.ts';
+import { lockNameMaxLength } from '../machines/input-rules.ts';
 import { keyMaxBytes } from '../machines/keys/item.ts';
+import { endOfStoredKey, isLongMigratedKey } from '../machines/keys/migrated-key.ts';
 import { isReserved } from '../machines/keys/reserved.ts';
 import type { Condition, Operation } from '../machines/machines.ts';
 import { textOf, wholeNumber } from './fields.ts';
 import { RequestProblem } from './problem.ts';
 
 const consistencyNames = ['lease', 'quorum', 'bounded', 'local'] as const;
-const lockNameMaxLength = 256;
 const stalenessMaxMs = 24 * 60 * 60 * 1000;
 
 /** The bytes of a key that somebody has written as text. */
@@ -21,6 +22,13 @@ export function keyOf(text: string): ByteString {
     `A key has 1 to ${keyMaxBytes} bytes of UTF-8.`,
   );
 }
+
+/** Like `keyOf`, for reads and deletes: also accepts a key that an upgrade has lengthened. */
+export const parseStoredKey = (text: string): ByteString =>
+  isMigrated(text) ? utf8BytesOf(text) : keyOf(text);
+
+const isMigrated = (text: string): boolean =>
+  isLongMigratedKey(utf8BytesOf(text)) && !hasHalfCharacter(text);
 
 function problemOfKey(text: string): string | undefined {
   if (text === '') return 'the key is empty';
@@ -35,18 +43,20 @@ function problemOfKey(text: string): string | undefined {
 
 export const hasHalfCharacter = (text: string): boolean => !text.isWellFormed();
 
-const keyText = (isRange: boolean) =>
+const keyText = (use: 'write' | 'lookup' | 'range') =>
   z.string().transform((text, context): ByteString => {
-    if (isRange && text === '') return '' as ByteString;
+    if (use === 'range' && text === '') return '' as ByteString;
     const problem = problemOfKey(text);
     if (problem === undefined) return utf8BytesOf(text);
+    if (use !== 'write' && isMigrated(text)) return utf8BytesOf(text);
     context.addIssue({ code: 'custom', message: `${problem}, expected 1 to ${keyMaxBytes} bytes` });
     return z.NEVER;
   });
 
-export const keyField = () => keyText(false);
+export const keyField = () => keyText('lookup');
+export const writableKeyField = () => keyText('write');
 /** A prefix, or an end of a range; empty stands for all keys. */
-export const rangeField = () => keyText(true);
+export const rangeField = () => keyText('range');
 
 /** How current the answer must be, and from which server. */
 export const readDemandFields = {
@@ -129,7 +139,7 @@ export type WriteHeaders = z.output<typeof writeHeaders>;
 export function preconditionsOf(headers: WriteHeaders, key: ByteString): Condition[] {
   const conditions: Condition[] = [];
   const { 'If-Match': match, 'If-None-Match': noneMatch } = headers;
-  const range = { start: key, end: endOfKey(key) };
+  const range = { start: key, end: endOfStoredKey(key) };
   if (match === '*') conditions.push({ on: 'keys.version', ...range, is: '>', number: 0 });
   else if (match !== undefined) {
     conditions.push({ on: 'keys.modRevision', ...range, is: '=', number: match });

@@ -1,5 +1,6 @@
 import type { z } from 'zod';
-import { type ByteString, endOfKey, endOfPrefix } from '../codec/byte-string.ts';
+import { type ByteString, endOfPrefix } from '../codec/byte-string.ts';
+import { endOfStoredKey } from '../machines/keys/migrated-key.ts';
 import type { KeyBounds } from '../machines/keys/reserved.ts';
 import { rangeField } from './key-parameters.ts';
 
@@ -50,6 +51,6 @@ export function boundsOf(range: RangeFields): KeyBounds {
     start = '' as ByteString,
     end = '' as ByteString,
   } = range;
-  if (key !== undefined) return { start: key, end: endOfKey(key) };
+  if (key !== undefined) return { start: key, end: endOfStoredKey(key) };
   return prefix === '' ? { start, end } : { start: prefix, end: endOfPrefix(prefix) };
 }

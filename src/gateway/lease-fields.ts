@@ -1,10 +1,10 @@
 import { z } from 'zod';
+import { lockNameMaxLength } from '../machines/input-rules.ts';
 import { ttlMaxMs } from '../machines/leases/lease-table.ts';
 import { hasHalfCharacter } from './key-parameters.ts';
 
 /* Fields of bodies that tell of leases and locks. */
 
-const nameMaxLength = 256;
 export const msPerSecond = 1000;
 
 export const lease = z
@@ -28,7 +28,7 @@ export const token = z
 export const holder = z
   .string({ error: 'expected a name' })
   .min(1)
-  .max(nameMaxLength)
+  .max(lockNameMaxLength)
   .refine(name => !hasHalfCharacter(name), { error: 'which has half a character in it' });
 
 export const msOf = (seconds: number): number => Math.max(1, Math.round(msPerSecond * seconds));

@@ -1,18 +1,10 @@
 import { z } from 'zod';
 import { type ByteString, utf8BytesOf } from '../codec/byte-string.ts';
+import { isReservedId } from '../machines/input-rules.ts';
 import { jobsPerAddMax, type NewJob } from '../machines/jobs/adding.ts';
 import { ownIdMaxBytes, parentsMax, payloadMaxBytes } from '../machines/jobs/job.ts';
 import { jobAt } from './abort-problem.ts';
-import {
-  anyJson,
-  date,
-  isReservedId,
-  jobId,
-  jobType,
-  milliseconds,
-  nameUpTo,
-  queueName,
-} from './job-fields.ts';
+import { anyJson, date, jobId, jobType, milliseconds, nameUpTo, queueName } from './job-fields.ts';
 import { ruleFields, rulesOf } from './job-rules.ts';
 import { RequestProblem } from './problem.ts';
 import { shapedBy } from './shaped-by.ts';

@@ -1,8 +1,8 @@
 import { createScanner } from 'jsonc-parser';
 import { endOfString } from '../codec/split-json-array.ts';
+import { jsonDepthMax } from '../machines/input-rules.ts';
 import { RequestProblem } from './problem.ts';
 
-const depthMax = 100;
 const openBrace = 0x7b;
 const openBracket = 0x5b;
 const closeBrace = 0x7d;
@@ -96,8 +96,8 @@ function refuseDepth(body: Uint8Array): void {
     if (byte === quote) place = endOfString(body, place);
     else if (byte === openBrace || byte === openBracket) depth += 1;
     else if (byte === closeBrace || byte === closeBracket) depth -= 1;
-    if (depth <= depthMax) continue;
-    const detail = `the body is nested deeper than ${depthMax} levels`;
+    if (depth <= jsonDepthMax) continue;
+    const detail = `the body is nested deeper than ${jsonDepthMax} levels`;
     throw new RequestProblem('wrongShape', detail, 'Flatten the objects.');
   }
 }

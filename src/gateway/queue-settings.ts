@@ -1,4 +1,5 @@
 import { z } from 'zod';
+import { keepMax } from '../machines/input-rules.ts';
 import { usualKeep } from '../machines/jobs/life.ts';
 import type { Operation, QueryAnswer } from '../machines/machines.ts';
 import { milliseconds, wholeFrom } from './job-fields.ts';
@@ -7,7 +8,6 @@ import { ruleFields, rulesBody, rulesOf } from './job-rules.ts';
 /* What people say of a queue, and how it is told. `null` makes a setting usual again. */
 
 const countMax = Number.MAX_SAFE_INTEGER;
-const keepMax = 1_000_000;
 
 const keep = z.strictObject({
   done: wholeFrom(0, keepMax).default(usualKeep.done),

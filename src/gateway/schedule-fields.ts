@@ -1,5 +1,6 @@
 import { z } from 'zod';
 import { isTimezone, peoplesCalendar } from '../calendar.ts';
+import { everyMinMs } from '../machines/input-rules.ts';
 import { nameMaxBytes } from '../machines/jobs/job.ts';
 import type { Operation } from '../machines/machines.ts';
 import type { Recurrence } from '../machines/schedules/schedule.ts';
@@ -8,9 +9,6 @@ import { workFields, workOf } from './new-jobs.ts';
 import { writtenMember } from './written-json.ts';
 
 /* What people say of a schedule, and how it is told. */
-
-/** Whoever wants more than one job a second makes them. */
-const everyMinMs = 1000;
 
 const cronProblem = 'expected a pattern of cron that comes again, such as "0 8 * * MON-FRI"';
 

@@ -6,7 +6,7 @@ import { resultMaxBytes } from '../machines/jobs/job.ts';
 import type { KeyBounds } from '../machines/keys/reserved.ts';
 import type { Condition, Operation } from '../machines/machines.ts';
 import type { Transaction } from '../machines/transaction.ts';
-import { keyOf } from './key-parameters.ts';
+import { keyOf, parseStoredKey } from './key-parameters.ts';
 import { boundsOf, problemOfBounds } from './key-range.ts';
 import { msOf } from './lease-fields.ts';
 import { newJobOf } from './new-jobs.ts';
@@ -90,7 +90,7 @@ function placeOf({ key, prefix, start, end }: KeyFields): KeyBounds {
     throw new RequestProblem('wrongShape', detail, endHint);
   }
   const range = {
-    key: key === undefined ? undefined : keyOf(key),
+    key: key === undefined ? undefined : parseStoredKey(key),
     prefix: boundOf(prefix),
     start: boundOf(start),
     end: boundOf(end),
@@ -101,7 +101,7 @@ function placeOf({ key, prefix, start, end }: KeyFields): KeyBounds {
 }
 
 const boundOf = (text: string | undefined): ByteString | undefined =>
-  text === undefined || text === '' ? (text as ByteString | undefined) : keyOf(text);
+  text === undefined || text === '' ? (text as ByteString | undefined) : parseStoredKey(text);
 
 /** Of the shape: exactly one thing is compared. */
 function conditionOf(body: ComparisonBody): Condition {

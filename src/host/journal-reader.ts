@@ -1,4 +1,4 @@
-import { splitJsonArray } from '../codec/split-json-array.ts';
+import { readStoredBatch } from '../codec/stored-json.ts';
 import type { Entry, LogIndex } from '../consensus/types.ts';
 import { type Command, decodeCommand } from '../machines/frame/command.ts';
 import type { ReplicatedState } from '../machines/frame/replicated-state.ts';
@@ -262,7 +262,7 @@ function takeObjects(
   from: number,
   page: Page,
 ): void {
-  const objects = splitJsonArray(data);
+  const objects = readStoredBatch(data);
   if (objects.length !== count) {
     const found = `a batch of ${count} objects holds ${objects.length}`;
     throw new UnreadableObjects(firstSeq, found);

@@ -1,7 +1,7 @@
 import type { ClusterClient } from '../client/cluster-client.ts';
 import { JobClaims } from '../client/job-claims.ts';
 import { type FoundJob, RestingJobs } from '../client/resting-jobs.ts';
-import { textOf } from '../codec/byte-string.ts';
+import { readStoredJson } from '../codec/stored-json.ts';
 import type { ClusterError } from '../errors/cluster-error.ts';
 import { abortProblem } from '../gateway/abort-problem.ts';
 import { addedJobs, claimedJob, type JobBody, wholeJobText } from '../gateway/job-body.ts';
@@ -108,10 +108,12 @@ export class ClusterDoor implements JobDoor {
     const claim = await this.#claims.claim({ worker, queues, max, leaseMs }, options);
     return claim.map(job => {
       const { progress } = job.run;
-      const payloadText = textOf(job.payload);
+      const payloadText = readStoredJson(job.payload);
       const payload: unknown = JSON.parse(payloadText);
       const told = Object.assign(claimedJob(job), { payload, payloadText });
-      return progress === undefined ? told : { ...told, progress: JSON.parse(textOf(progress)) };
+      return progress === undefined
+        ? told
+        : { ...told, progress: JSON.parse(readStoredJson(progress)) };
     });
   }
 

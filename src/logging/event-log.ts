@@ -72,6 +72,12 @@ export class EventLog {
     this.#once('refused', 'warn', `refused a message of ${address}: ${reason}`);
   }
 
+  /** Logs an unexpected error that failed one request. Rate limited. */
+  requestFailed(error: unknown): void {
+    const cause = error instanceof Error ? error.stack : error;
+    this.#once('requestFailed', 'error', `a request failed: ${cause}`);
+  }
+
   say(level: Level, text: string): void {
     this.#logger.log(level, text);
   }

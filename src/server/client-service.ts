@@ -19,7 +19,10 @@ import type { ServerContext } from './server-context.ts';
  * own; that it is meant for this cluster is checked here, once for all.
  */
 export function clientService(context: ServerContext): ClientToServerHandlers {
-  const guard: Guard = request => wrongCluster(context.cluster(), request);
+  const guard: Guard = {
+    check: request => wrongCluster(context.cluster(), request),
+    onError: context.onRequestError,
+  };
   return {
     OpenSession: unary(guard, openSession(context)),
     PutEntries: conversing(guard, putEntries(context)),

@@ -1,11 +1,25 @@
 import { MalformedBytes } from '../codec/byte-reader.ts';
-import { countJsonArray } from '../codec/split-json-array.ts';
-import { type Command, decodeCommand } from '../machines/frame/command.ts';
+import { cutText } from '../codec/byte-string.ts';
+import { type Command, decodeCommand, findUndecodableItem } from '../machines/frame/command.ts';
+import type { Refused } from '../transport/generated/gossipraft/Refused.ts';
 import { MalformedMessage } from '../transport/wire-checks.ts';
+import { refused } from './refusals.ts';
+import { validateTransaction } from './validation/transaction.ts';
 
 const commandsPerRequestMax = 10_000;
+const violationMaxBytes = 500;
 
 export type TransactCommand = Extract<Command, { type: 'transact' }>;
+
+/** Some transactions of a message are at fault. The client resends the others. */
+export class InvalidTransactions extends MalformedMessage {
+  readonly refusal: Refused;
+
+  constructor(detail: string, transactions: number[], violations: string[] = []) {
+    super(detail);
+    this.refusal = { ...refused('REFUSAL_INVALID', detail), transactions, violations };
+  }
+}
 
 /**
  * The commands of a client. An entry stays in the log for ever: what no machine would understand is
@@ -16,35 +30,41 @@ export function readTransactions(commands: readonly Uint8Array[]): readonly Tran
   if (length === 0 || length > commandsPerRequestMax) {
     throw new MalformedMessage(`expected 1 to ${commandsPerRequestMax} commands, got ${length}`);
   }
-  return commands.map((bytes, place) => {
-    const command = decoded(bytes, place);
+  let itemCount = 0;
+  const read = commands.map((bytes, place) => {
+    const command = decoded(bytes, place, itemCount);
     // What else there is, servers alone may say.
     if (command.type !== 'transact') {
       throw new MalformedMessage(`command ${place} is no transaction`);
     }
-    for (const { transaction } of command.items) {
-      for (const operation of [...transaction.success, ...transaction.failure]) {
-        if (operation.op === 'journal.append') demandObjects(operation, place);
-      }
-    }
+    itemCount += command.items.length;
     return command;
   });
+  assertValid(read);
+  return read;
 }
 
-function decoded(bytes: Uint8Array, place: number): Command {
+function decoded(bytes: Uint8Array, place: number, itemsBefore: number): Command {
   try {
     return decodeCommand(bytes);
   } catch (error) {
     if (!(error instanceof MalformedBytes)) throw error;
-    throw new MalformedMessage(`command ${place} cannot be read: ${error.message}`);
+    const detail = `command ${place} cannot be read: ${error.message}`;
+    const index = findUndecodableItem(bytes);
+    if (index === undefined) throw new MalformedMessage(detail);
+    throw new InvalidTransactions(detail, [itemsBefore + index]);
   }
 }
 
-function demandObjects(
-  { count, data }: { readonly count: number; readonly data: Uint8Array },
-  place: number,
-): void {
-  const found = countJsonArray(data);
-  if (found === count) return;
-  throw new MalformedMessage(`command ${place} says ${count} objects and holds ${found}`);
+function assertValid(commands: readonly TransactCommand[]): void {
+  const indexes: number[] = [];
+  const violations: string[] = [];
+  for (const [index, { transaction }] of commands.flatMap(({ items }) => items).entries()) {
+    const violation = validateTransaction(transaction);
+    if (violation === undefined) continue;
+    indexes.push(index);
+    violations.push(cutText(violation, violationMaxBytes));
+  }
+  const [first] = violations;
+  if (first !== undefined) throw new InvalidTransactions(first, indexes, violations);
 }

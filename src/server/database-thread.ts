@@ -2,6 +2,7 @@ import { rmSync } from 'node:fs';
 import { parentPort, workerData } from 'node:worker_threads';
 import Database from 'libsql';
 import { bytesOf } from '../codec/byte-string.ts';
+import { readStoredJson } from '../codec/stored-json.ts';
 import { jobStates } from '../machines/jobs/job.ts';
 import {
   type DatabaseAnswer,
@@ -116,9 +117,9 @@ class Tables {
       'INSERT OR REPLACE INTO jobs VALUES (?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?)',
       ...[job.number, job.id, job.queue, job.type, job.state, job.priority, job.attempt],
       ...[job.worker ?? null, time(job.addedAtMs), time(job.changedAtMs)],
-      ...[job.payload, job.result, job.error].map(text =>
-        text === undefined ? null : bytesOf(text).toString(),
-      ),
+      readStoredJson(job.payload),
+      job.result === undefined ? null : readStoredJson(job.result),
+      job.error === undefined ? null : bytesOf(job.error).toString(),
     );
   }
 

@@ -246,6 +246,7 @@ function wire(
     troubles,
     textRecords,
     requestTimes: serviceRecords.times,
+    onRequestError: error => eventLog.requestFailed(error),
     callers: new Set(),
     openChanges: [],
     ...diskStanding(storage, keeper),

@@ -13,6 +13,8 @@ import type { TextRecords } from './text-records.ts';
 export type ServerContext = CreatedHost & {
   /** The cluster of this server, as of now. */
   readonly cluster: () => ClusterReference;
+  /** Logs an unexpected error that failed one request. */
+  readonly onRequestError: (error: unknown) => void;
   readonly foreigners: Foreigners;
   readonly nodeId: NodeId;
   readonly startedAtWallMs: number;

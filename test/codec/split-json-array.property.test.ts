@@ -1,6 +1,6 @@
 import test from 'ava';
 import fc from 'fast-check';
-import { countJsonArray, splitJsonArray } from '../../src/codec/split-json-array.ts';
+import { splitJsonArray } from '../../src/codec/split-json-array.ts';
 
 const text = (bytes: Uint8Array): string => new TextDecoder().decode(bytes);
 const split = (json: string): string[] => splitJsonArray(new TextEncoder().encode(json)).map(text);
@@ -46,12 +46,4 @@ test('strings end where they end, however long they are and whatever is escaped 
       { numRuns: 1000 },
     ),
   );
-});
-
-test('the leader counts as many elements as a reader will find, also in what is no JSON', t => {
-  const texts = fc.string({ unit: fc.constantFrom(...'[]{},"\\ \n1'), maxLength: 30 });
-  const property = fc.property(texts, rest => {
-    t.is(countJsonArray(Buffer.from(`[${rest}`)), split(`[${rest}`).length);
-  });
-  fc.assert(property, { numRuns: 3000 });
 });

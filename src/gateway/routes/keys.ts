@@ -1,16 +1,12 @@
 import { z } from 'zod';
-import {
-  type ByteString,
-  byteStringOf,
-  bytesOf,
-  endOfKey,
-  textOf,
-} from '../../codec/byte-string.ts';
+import { type ByteString, byteStringOf, bytesOf, textOf } from '../../codec/byte-string.ts';
+import { isContentType } from '../../machines/input-rules.ts';
 import type { Item } from '../../machines/keys/item.ts';
 import { keyRange } from '../../machines/keys/key-range.ts';
+import { endOfStoredKey } from '../../machines/keys/migrated-key.ts';
 import type { Operation } from '../../machines/machines.ts';
 import { anyBytes } from '../bodies.ts';
-import { isContentType, servedType } from '../content-type.ts';
+import { servedType } from '../content-type.ts';
 import type { GatewayContext } from '../context.ts';
 import type { Exchange } from '../exchange.ts';
 import { flag, seconds, wholeNumber } from '../fields.ts';
@@ -25,6 +21,7 @@ import {
   readDemandFields,
   revisionField,
   type WriteHeaders,
+  writableKeyField,
   writeHeaders,
 } from '../key-parameters.ts';
 import { problemOfHold } from '../lease-fields.ts';
@@ -36,6 +33,7 @@ import { answerTo, type Done, transact } from '../transact.ts';
 const path = '/v1/kv/*key';
 /** It may have slashes of its own. */
 const params = z.strictObject({ key: keyField() });
+const writeParams = z.strictObject({ key: writableKeyField() });
 
 const getKey = route({
   method: 'get',
@@ -70,7 +68,7 @@ const getKey = route({
   },
 });
 
-const onlyKey = (key: ByteString) => ({ start: key, end: endOfKey(key) });
+const onlyKey = (key: ByteString) => ({ start: key, end: endOfStoredKey(key) });
 
 function describeItem(ctx: Exchange, item: Item): void {
   ctx.set('ETag', etagOf(item.modRevision));
@@ -89,7 +87,7 @@ const previousBody = (isWanted: boolean, previous: Item | undefined): object =>
 const putKey = route({
   method: 'put',
   path,
-  params,
+  params: writeParams,
   query: z
     .strictObject({
       ttl: seconds().optional(),
@@ -150,7 +148,7 @@ const deleteKey = route({
 const incrementKey = route({
   method: 'post',
   path: `${path}/incr`,
-  params,
+  params: writeParams,
   query: z.strictObject({
     by: wholeNumber({ min: Number.MIN_SAFE_INTEGER, max: Number.MAX_SAFE_INTEGER }).default(1),
   }),

@@ -1,3 +1,4 @@
+import { ByteReader, MalformedBytes } from '../../codec/byte-reader.ts';
 import { ByteWriter } from '../../codec/byte-writer.ts';
 import { decode, encode, type Shape } from '../../codec/shape.ts';
 import { count, fields, list, oneOf, optional, text } from '../../codec/shapes.ts';
@@ -93,6 +94,28 @@ export const encodeCommand = (command: Command): Buffer => encode(commandShape, 
 
 /** Throws MalformedBytes; an UnknownKind of it is from a server of a newer version. */
 export const decodeCommand = (bytes: Uint8Array): Command => decode(commandShape, bytes);
+
+/** Index of the first undecodable transaction of a command; undefined if none is at fault. */
+export function findUndecodableItem(bytes: Uint8Array): number | undefined {
+  const reader = new ByteReader(bytes);
+  let index: number | undefined;
+  try {
+    const { code, itemCount } = transactHeadShape.read(reader);
+    if (code !== transactCode) return undefined;
+    for (index = 0; index < itemCount; index += 1) itemShape.read(reader);
+    return undefined;
+  } catch (error) {
+    if (!(error instanceof MalformedBytes)) throw error;
+    return index;
+  }
+}
+
+const transactHeadShape = fields({
+  code: count(),
+  session: count(),
+  ackedBelow: count(),
+  itemCount: count({ max: itemsMax }),
+});
 
 /** Put into bytes once, however often it is sent. */
 export const encodeRequest = (request: TransactRequest): Buffer => encode(requestShape, request);

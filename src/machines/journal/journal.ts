@@ -1,6 +1,6 @@
-import { textInUtf8 } from '../../codec/byte-string.ts';
 import type { Shape } from '../../codec/shape.ts';
 import { bytes, count, fields, flag, identifier, list, optional } from '../../codec/shapes.ts';
+import { storedBatchText } from '../../codec/stored-json.ts';
 import { quoted } from '../../events/quoted-words.ts';
 import type { Draft, Slot } from '../draft.ts';
 import { kept, keptAsOne, machine, noLeases, nothingDue, operation, query } from '../machine.ts';
@@ -47,7 +47,7 @@ const append = operation({
     draft.finally(() => note(draft, batch));
     return batch;
   },
-  text: ({ data }) => `PUT_ALL ${quoted(textInUtf8(data))}`,
+  text: ({ data }) => `PUT_ALL ${quoted(storedBatchText(data))}`,
 });
 
 function note(

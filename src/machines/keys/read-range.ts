@@ -2,8 +2,9 @@ import type { ByteString } from '../../codec/byte-string.ts';
 import { count, flag, list, optional, word } from '../../codec/shapes.ts';
 import { mebibyte } from '../../words.ts';
 import { QueryRefused, type QueryView, query } from '../machine.ts';
-import { boundShape, type Item, itemOf, itemShape, keyShape, revisionShape } from './item.ts';
+import { boundShape, type Item, itemOf, itemShape, revisionShape } from './item.ts';
 import { rangeText } from './lines.ts';
+import { storedKeyShape } from './migrated-key.ts';
 import type { KeyRecord } from './record.ts';
 import { type KeyRange, rangeOf } from './reserved.ts';
 import { countIn, type FoundKey, keysIn, newestBackwards } from './select.ts';
@@ -46,7 +47,7 @@ export const range = query({
   gives: {
     items: list(itemShape),
     /** Where the next page begins; only in ascending order of the keys. */
-    next: optional(keyShape),
+    next: optional(storedKeyShape),
     /** There are more than these. */
     isMore: flag,
     /** All of the range, whatever the page and the filters leave out. */

@@ -1,7 +1,8 @@
 import { flag, optional } from '../../codec/shapes.ts';
 import { changesOf, QueryRefused, type QueryView } from '../machine.ts';
 import { type Change, placesOf, versionAt } from './history.ts';
-import { boundShape, type Item, itemOf, itemShape, keyShape, revisionShape } from './item.ts';
+import { boundShape, type Item, itemOf, itemShape, revisionShape } from './item.ts';
+import { storedKeyShape } from './migrated-key.ts';
 import { ttlOf } from './read-range.ts';
 import { isRecord, type KeyRecord } from './record.ts';
 import { isWithin, type KeyRange, rangeOf } from './reserved.ts';
@@ -26,7 +27,7 @@ type WatchedChange = {
 export const changes = changesOf({
   takes: { start: boundShape, end: boundShape, puts: flag, deletes: flag, withPrevious: flag },
   gives: {
-    key: keyShape,
+    key: storedKeyShape,
     revision: revisionShape,
     /** Left out when the key is gone. */
     item: optional(itemShape),

@@ -1,4 +1,5 @@
 import { type ByteString, bytesOf, textInUtf8 } from '../../codec/byte-string.ts';
+import { storedBatchText } from '../../codec/stored-json.ts';
 import { quoted } from '../../events/quoted-words.ts';
 import { decodeOldCommand, type OldTransact } from './old-command.ts';
 import type { OldOperation } from './old-transaction.ts';
@@ -19,7 +20,7 @@ export function oldCommandText(payload: Uint8Array): string {
     case 'tick':
       return 'TICK';
     case 'put':
-      return `PUT_ALL ${quoted(textInUtf8(command.data))}`;
+      return `PUT_ALL ${quoted(storedBatchText(command.data))}`;
     case 'transact':
       return transactionText(command);
   }
@@ -54,7 +55,7 @@ function operationText(operation: OldOperation): string {
     case 'add':
       return `INCR ${keyText(operation.key)} ${operation.by}`;
     case 'append':
-      return `PUT_ALL ${quoted(textInUtf8(bytesOf(operation.data)))}`;
+      return `PUT_ALL ${quoted(storedBatchText(bytesOf(operation.data)))}`;
     case 'acquire':
       return `ACQUIRE ${quoted(operation.lock)} ${quoted(operation.holder)} ${operation.ttlMs}`;
     default:

@@ -1,4 +1,4 @@
-import { encodeResult } from '../../machines/frame/result.ts';
+import { encodeResult, type Result } from '../../machines/frame/result.ts';
 import type { AckEntriesReply } from '../../transport/generated/gossipraft/AckEntriesReply.ts';
 import type { AckEntriesRequest__Output as AckRequest } from '../../transport/generated/gossipraft/AckEntriesRequest.ts';
 import type { Door } from '../../transport/generated/gossipraft/Door.ts';
@@ -27,7 +27,7 @@ export const ackEntries =
     });
     const unsubscribe = requests.subscribe(sessionId, {
       acknowledged: ({ sequence, position, result }) =>
-        acks.push({ sequence, position, result: encodeResult(result) }),
+        acks.push({ sequence, position, result: encodeOrEmpty(context, result) }),
       ended: leader => acks.end(notLeader(leader ?? host.view().leader)),
     });
     const caller = { address: call.getPeer(), door: credible(context, door) };
@@ -41,6 +41,16 @@ export const ackEntries =
     call.on('error', stop);
     call.on('close', stop);
   };
+
+/** Runs inside the apply loop. The client reports an empty result as an unknown outcome. */
+function encodeOrEmpty(context: ServerContext, result: Result): Buffer {
+  try {
+    return encodeResult(result);
+  } catch (error) {
+    context.onRequestError(error);
+    return Buffer.alloc(0);
+  }
+}
 
 function refusalOfSession({ host }: ServerContext, sessionId: number): Refused | undefined {
   if (!Number.isSafeInteger(sessionId)) {

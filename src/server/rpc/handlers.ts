@@ -5,6 +5,7 @@ import type {
   ServerDuplexStream,
   ServerWritableStream,
 } from '@grpc/grpc-js';
+import { status } from '@grpc/grpc-js';
 import type { Refused } from '../../transport/generated/gossipraft/Refused.ts';
 import { endWith } from '../last-word.ts';
 
@@ -29,8 +30,21 @@ export type Conversation<Request> = {
   refuse(request: Request, refused: Refused): void;
 };
 
-/** Why a request is not for this server; undefined when it is. */
-export type Guard = (request: Addressed) => Refused | undefined;
+export type Guard = {
+  /** Why a request is not for this server; undefined when it is. */
+  check(request: Addressed): Refused | undefined;
+  /** Logs an error that a handler threw. */
+  onError(error: unknown): void;
+};
+
+/**
+ * An error status rather than a refusal, because the request may have had an effect. An error in
+ * the consensus core still stops the server: `Host` throws it again from a timer.
+ */
+function failCall(guard: Guard, error: unknown): { code: status; details: string } {
+  guard.onError(error);
+  return { code: status.INTERNAL, details: String(error) };
+}
 
 export const unary =
   <Request extends Addressed, Reply>(
@@ -39,13 +53,14 @@ export const unary =
   ): handleUnaryCall<Request, Reply | Refusing> =>
   (call, callback) => {
     const { request } = call;
-    const refused = guard(request);
+    const refused = guard.check(request);
     if (refused !== undefined) {
       callback(null, { refused });
       return;
     }
     const leftMs = Number(call.getDeadline()) - Date.now();
-    handle(request, reply => callback(null, reply), leftMs)?.catch(callback);
+    const run = async () => handle(request, reply => callback(null, reply), leftMs);
+    run().catch(error => callback(failCall(guard, error)));
   };
 
 /** `last` is the message that ends a stream. */
@@ -56,9 +71,13 @@ export const streaming =
     last: (refused: Refused) => Reply,
   ): handleServerStreamingCall<Request, Reply> =>
   call => {
-    const refused = guard(call.request);
-    if (refused !== undefined) endWith(call, last(refused));
-    else handle(call);
+    const refused = guard.check(call.request);
+    try {
+      if (refused !== undefined) endWith(call, last(refused));
+      else handle(call);
+    } catch (error) {
+      call.emit('error', failCall(guard, error));
+    }
   };
 
 /** Who has ended its side of the stream waits for the end of ours. */
@@ -71,8 +90,12 @@ export const conversing =
     const conversation = open(call);
     call.on('end', () => call.end());
     call.on('data', (request: Request) => {
-      const refused = guard(request);
-      if (refused !== undefined) conversation.refuse(request, refused);
-      else conversation.take(request);
+      const refused = guard.check(request);
+      try {
+        if (refused !== undefined) conversation.refuse(request, refused);
+        else conversation.take(request);
+      } catch (error) {
+        call.emit('error', failCall(guard, error));
+      }
     });
   };

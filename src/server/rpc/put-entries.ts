@@ -6,7 +6,7 @@ import type { Refused } from '../../transport/generated/gossipraft/Refused.ts';
 import { Assembly, NoRoomForParts, type Room, wholeMaxBytes } from '../../transport/pieces.ts';
 import { reasonOf } from '../../transport/wire-checks.ts';
 import { readCommands } from '../../transport/wire-commands.ts';
-import { readTransactions, type TransactCommand } from '../command-checks.ts';
+import { InvalidTransactions, readTransactions, type TransactCommand } from '../command-checks.ts';
 import { notLeader, refused, refusedAdmission, refusedByCore, refusedByDisk } from '../refusals.ts';
 import type { ServerContext } from '../server-context.ts';
 import type { Conversation } from './handlers.ts';
@@ -102,6 +102,7 @@ function readPut(
     const refusal = refusedByDisk(context) ?? refusedAdmission(notAdmitted(context, read));
     return refusal === undefined ? { commands, read } : { refusal };
   } catch (error) {
+    if (error instanceof InvalidTransactions) return { refusal: error.refusal };
     const reason = error instanceof NoRoomForParts ? 'REFUSAL_OVERLOADED' : 'REFUSAL_INVALID';
     return { refusal: refused(reason, reasonOf(error)) };
   }

@@ -5,7 +5,6 @@ import type { NumberedReply } from '../../transport/generated/gossipraft/Numbere
 import type { QueriesReply } from '../../transport/generated/gossipraft/QueriesReply.ts';
 import type { QueriesRequest__Output as QueriesRequest } from '../../transport/generated/gossipraft/QueriesRequest.ts';
 import type { QueryReply } from '../../transport/generated/gossipraft/QueryReply.ts';
-import { reasonOf } from '../../transport/wire-checks.ts';
 import { mebibyte } from '../../words.ts';
 import { refused } from '../refusals.ts';
 import type { ServerContext } from '../server-context.ts';
@@ -58,11 +57,7 @@ function answer(context: ServerContext, { id, leftMs, query }: NumberedQuery, an
       answers.underWay -= 1;
       answers.add(id, endsAtMs, make);
     };
-    findAnswer(context, query, leftMs).then(tell, (error: unknown) =>
-      tell(() => {
-        throw error;
-      }),
-    );
+    void findAnswer(context, query, leftMs).then(tell);
   }
 }
 
@@ -110,9 +105,15 @@ class Answers {
       if (sizeBytes >= messageMaxBytes) break;
       count += 1;
       if (endsAtMs <= nowMs) continue;
-      const reply = replyTo(id, make);
-      replies.push(reply);
-      sizeBytes += replyOverheadBytes + (reply.reply?.answer?.fields?.length ?? 0);
+      const reply = make();
+      const replyBytes = replyOverheadBytes + (reply.answer?.fields?.length ?? 0);
+      // A large response travels alone: together with others it could exceed the gRPC limit.
+      if (replyBytes > messageMaxBytes) {
+        this.#write([{ id, reply }], replyBytes);
+        break;
+      }
+      replies.push({ id, reply });
+      sizeBytes += replyBytes;
     }
     this.#found = count === this.#found.length ? [] : this.#found.slice(count);
     if (replies.length > 0) this.#write(replies, sizeBytes);
@@ -126,13 +127,5 @@ class Answers {
       this.#sendSoon();
     });
     if (this.#writer.waitingBytes > backlogMaxBytes) this.#call.pause();
-  }
-}
-
-function replyTo(id: number, make: Found['make']): NumberedReply {
-  try {
-    return { id, reply: make() };
-  } catch (error) {
-    return { id, failure: reasonOf(error) };
   }
 }

@@ -1,6 +1,7 @@
 import { MalformedBytes } from '../../codec/byte-reader.ts';
 import type { QueryAnswer, QueryFields, QueryName } from '../../machines/machines.ts';
 import { decodeQuery, encodeAnswer, queryText } from '../../machines/query.ts';
+import { messageMaxBytes } from '../../transport/channel-options.ts';
 import type { QueryReply } from '../../transport/generated/gossipraft/QueryReply.ts';
 import type { QueryRequest__Output as QueryRequest } from '../../transport/generated/gossipraft/QueryRequest.ts';
 import { written } from '../../transport/wire-checks.ts';
@@ -8,12 +9,15 @@ import { readConsistency, writeConsistency } from '../../transport/wire-consiste
 import { refused, refusedByHost } from '../refusals.ts';
 import type { ServerContext } from '../server-context.ts';
 import type { Unary } from './handlers.ts';
+import { reportFailure } from './request-failure.ts';
 
 type WireAnswer = NonNullable<QueryReply['answer']>;
 type WireView = NonNullable<WireAnswer['view']>;
 
 /** The answer has to travel, too: a refusal that comes too late says nothing. */
 const waitShare = 0.9;
+/** An oversized gRPC message would end the stream that other queries share. */
+const responseMaxBytes = messageMaxBytes - 1024;
 
 /** Query: a read of one machine, with what the answer rests on. */
 export const query =
@@ -26,6 +30,26 @@ export const query =
  * bytes, which may be megabytes, is left to whoever sends it.
  */
 export async function findAnswer(
+  context: ServerContext,
+  request: QueryRequest,
+  leftMs: number,
+): Promise<() => QueryReply> {
+  try {
+    const encode = await runQuery(context, request, leftMs);
+    return () => {
+      try {
+        return encode();
+      } catch (error) {
+        return { refused: reportFailure(context, error) };
+      }
+    };
+  } catch (error) {
+    const refusal = reportFailure(context, error);
+    return () => ({ refused: refusal });
+  }
+}
+
+async function runQuery(
   context: ServerContext,
   request: QueryRequest,
   leftMs: number,
@@ -47,6 +71,10 @@ export async function findAnswer(
   const view = viewAt(context, found.index);
   return () => {
     const bytes = encodeAnswer(name, answer);
+    if (bytes.length > responseMaxBytes) {
+      const detail = `the response has ${bytes.length} bytes, the limit is ${responseMaxBytes}`;
+      return { refused: refused('REFUSAL_TOO_LARGE', `${detail}; request a smaller page`) };
+    }
     return {
       answer: written<WireAnswer>({ fields: bytes, view, consistency, leaseRemainingMs, staleMs }),
     };

@@ -11,6 +11,7 @@ import type { WatchRequest__Output as WatchRequest } from '../../transport/gener
 import { endWith } from '../last-word.ts';
 import { refused, refusedByHost } from '../refusals.ts';
 import type { ServerContext } from '../server-context.ts';
+import { reportFailure } from './request-failure.ts';
 
 type Call = ServerWritableStream<WatchRequest, WatchReply>;
 
@@ -37,10 +38,11 @@ export const watch = (context: ServerContext) => (call: Call) => {
 };
 
 function follow<Name extends WatchName>(
-  { requests, applyLoop, host, queries }: ServerContext,
+  context: ServerContext,
   call: Call,
   watch: { readonly name: Name; readonly filter: WatchFilter<Name>; end(reason: Refused): void },
 ): void {
+  const { requests, applyLoop, host, queries } = context;
   const { name, filter, end } = watch;
   const writer = new CountedWriter<WatchReply>(call);
   const watcher: Watcher<WatchChange<Name>> = {
@@ -52,14 +54,21 @@ function follow<Name extends WatchName>(
     },
     tell: (changes, through) => {
       const encoded = changes.map(change => encodeChange(name, change));
-      writer.write({ changes: encoded, through }, sizeOf(encoded), () => watching.advance());
+      writer.write({ changes: encoded, through }, sizeOf(encoded), advance);
     },
     end: refusal => end(refusedByHost(refusal)),
   };
   const { after } = call.request;
   const source = { state: applyLoop.state, view: () => queries.view() };
   const watching = new MachineWatch(watcher, source, { name, filter, after });
-  const unsubscribe = requests.onAdvance(() => watching.advance());
+  const advance = (): void => {
+    try {
+      watching.advance();
+    } catch (error) {
+      end(reportFailure(context, error));
+    }
+  };
+  const unsubscribe = requests.onAdvance(advance);
   // Who hears nothing goes to another server; so a server without a leader says nothing.
   const pinging = setInterval(() => {
     if (host.view().leader !== undefined) watching.ping();
@@ -73,7 +82,7 @@ function follow<Name extends WatchName>(
   call.on('close', stop);
   // Empty, and at once: the watcher knows from where on it is told.
   watching.ping();
-  watching.advance();
+  advance();
 }
 
 const sizeOf = (changes: readonly Uint8Array[]): number =>

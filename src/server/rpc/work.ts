@@ -51,7 +51,15 @@ function openDesk(context: ServerContext, call: Call, end: (ended: Refused) => v
     else writer.write(reply, replyOverheadBytes + (reply.jobs?.length ?? 0));
   };
   const desk = context.dispatcher.open({
-    handed: id => write({ id, jobs: jobsOf(context, id) }),
+    handed: id => {
+      try {
+        write({ id, jobs: jobsOf(context, id) });
+      } catch (error) {
+        // Other workers share the stream. These jobs are retried when their leases expire.
+        context.onRequestError(error);
+        write({ id });
+      }
+    },
     empty: id => write({ id }),
     ended: leader => end(notLeader(leader)),
   });

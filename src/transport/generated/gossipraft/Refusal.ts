@@ -18,6 +18,7 @@ export const Refusal = {
   REFUSAL_EMPTYING: 'REFUSAL_EMPTYING',
   REFUSAL_DISK_FULL: 'REFUSAL_DISK_FULL',
   REFUSAL_UNREADABLE: 'REFUSAL_UNREADABLE',
+  REFUSAL_INTERNAL: 'REFUSAL_INTERNAL',
 } as const;
 
 export type Refusal =
@@ -55,5 +56,7 @@ export type Refusal =
   | 21
   | 'REFUSAL_UNREADABLE'
   | 22
+  | 'REFUSAL_INTERNAL'
+  | 40
 
 export type Refusal__Output = typeof Refusal[keyof typeof Refusal]

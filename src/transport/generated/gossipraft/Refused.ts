@@ -11,6 +11,7 @@ export interface Refused {
   'clusterId'?: (string);
   'transactions'?: (number)[];
   'oldest'?: (number | string | Long);
+  'violations'?: (string)[];
   '_leader'?: "leader";
   '_clusterId'?: "clusterId";
   '_oldest'?: "oldest";
@@ -24,6 +25,7 @@ export interface Refused__Output {
   'clusterId'?: (string);
   'transactions': (number)[];
   'oldest'?: (number);
+  'violations': (string)[];
   '_leader'?: "leader";
   '_clusterId'?: "clusterId";
   '_oldest'?: "oldest";

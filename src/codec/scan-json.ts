@@ -1,0 +1,210 @@
+/** The structure of a valid JSON text, or the position of its first error. */
+export type JsonScan =
+  | { readonly isValid: false; readonly errorOffset: number }
+  | {
+      readonly isValid: true;
+      readonly isArray: boolean;
+      /** Deepest nesting of arrays and objects; 0 for a scalar. */
+      readonly depth: number;
+      /** Values directly inside the outermost array or object. */
+      readonly elementCount: number;
+      /** Index of the first such value that is not an object. */
+      readonly firstNonObject: number | undefined;
+    };
+
+/**
+ * Validates UTF-8 JSON (RFC 8259) in one pass without building its values. `JSON.parse` needs up
+ * to twenty times the size of its input on the heap, so one large request could crash a leader.
+ */
+export const scanJson = (bytes: Uint8Array): JsonScan => new Scanner(bytes).scan();
+
+const code = (character: string): number => character.charCodeAt(0);
+const quote = code('"');
+const backslash = code('\\');
+const comma = code(',');
+const colon = code(':');
+const openBrace = code('{');
+const closeBrace = code('}');
+const openBracket = code('[');
+const closeBracket = code(']');
+const endOfInput = -1;
+const literals = new Map(['true', 'false', 'null'].map(word => [code(word), word]));
+const escapes = new Set([...'"\\/bfnrt'].map(code));
+const hexDigits = new Set([...'0123456789abcdefABCDEF'].map(code));
+
+/** Each method consumes one production and returns whether the input matched it. */
+class Scanner {
+  readonly #bytes: Uint8Array;
+  #offset = 0;
+  /** The closing byte of each open container. Recursion would overflow the call stack. */
+  #closers = new Uint8Array(16);
+  #depth = 0;
+  #deepest = 0;
+  #elementCount = 0;
+  #firstNonObject: number | undefined;
+
+  constructor(bytes: Uint8Array) {
+    this.#bytes = bytes;
+  }
+
+  scan(): JsonScan {
+    const isArray = this.#skipSpace() === openBracket;
+    if (!this.#document()) return { isValid: false, errorOffset: this.#offset };
+    return {
+      isValid: true,
+      isArray,
+      depth: this.#deepest,
+      elementCount: this.#elementCount,
+      firstNonObject: this.#firstNonObject,
+    };
+  }
+
+  #document(): boolean {
+    while (this.#descend()) {
+      while (this.#depth > 0 && this.#token(this.#closer())) this.#depth -= 1;
+      if (this.#depth === 0) return this.#skipSpace() === endOfInput;
+      if (!this.#token(comma)) return false;
+    }
+    return false;
+  }
+
+  /** Opens containers until it reaches a scalar or an empty container. */
+  #descend(): boolean {
+    for (;;) {
+      if (this.#closer() === closeBrace && !this.#memberName()) return false;
+      const first = this.#skipSpace();
+      this.#countElement(first);
+      if (first !== openBrace && first !== openBracket) return this.#scalar(first);
+      this.#open(first);
+      if (this.#skipSpace() === this.#closer()) return true;
+    }
+  }
+
+  #countElement(first: number): void {
+    if (this.#depth !== 1) return;
+    if (first !== openBrace) this.#firstNonObject ??= this.#elementCount;
+    this.#elementCount += 1;
+  }
+
+  #open(opener: number): void {
+    this.#offset += 1;
+    this.#depth += 1;
+    this.#deepest = Math.max(this.#deepest, this.#depth);
+    if (this.#depth === this.#closers.length) {
+      const larger = new Uint8Array(2 * this.#depth);
+      larger.set(this.#closers);
+      this.#closers = larger;
+    }
+    this.#closers[this.#depth] = opener === openBrace ? closeBrace : closeBracket;
+  }
+
+  #closer(): number {
+    return this.#closers[this.#depth] ?? 0;
+  }
+
+  #memberName(): boolean {
+    return this.#token(quote) && this.#stringBody() && this.#token(colon);
+  }
+
+  #scalar(first: number): boolean {
+    if (this.#take(quote)) return this.#stringBody();
+    const literal = literals.get(first);
+    if (literal === undefined) return this.#number();
+    for (const character of literal) if (!this.#take(code(character))) return false;
+    return true;
+  }
+
+  #number(): boolean {
+    this.#take(code('-'));
+    if (!this.#take(code('0')) && !this.#digits()) return false;
+    if (this.#take(code('.')) && !this.#digits()) return false;
+    if (!this.#take(code('e')) && !this.#take(code('E'))) return true;
+    if (!this.#take(code('+'))) this.#take(code('-'));
+    return this.#digits();
+  }
+
+  #digits(): boolean {
+    const start = this.#offset;
+    while (this.#peek() >= code('0') && this.#peek() <= code('9')) this.#offset += 1;
+    return this.#offset > start;
+  }
+
+  #stringBody(): boolean {
+    for (;;) {
+      this.#offset = skipPlainAscii(this.#bytes, this.#offset);
+      if (this.#take(quote)) return true;
+      if (!(this.#take(backslash) ? this.#escape() : this.#multiByteCharacter())) return false;
+    }
+  }
+
+  #escape(): boolean {
+    if (!this.#take(code('u'))) return this.#takeOneOf(escapes);
+    for (let digit = 0; digit < 4; digit += 1) if (!this.#takeOneOf(hexDigits)) return false;
+    return true;
+  }
+
+  /** RFC 3629 §4: no overlong forms, no surrogates, nothing above U+10FFFF. */
+  #multiByteCharacter(): boolean {
+    const lead = this.#peek();
+    if (!this.#takeBetween(0xc2, 0xf4)) return false;
+    if (lead < 0xe0) return this.#continuation();
+    if (lead < 0xf0) {
+      return (
+        this.#takeBetween(lead === 0xe0 ? 0xa0 : 0x80, lead === 0xed ? 0x9f : 0xbf) &&
+        this.#continuation()
+      );
+    }
+    return (
+      this.#takeBetween(lead === 0xf0 ? 0x90 : 0x80, lead === 0xf4 ? 0x8f : 0xbf) &&
+      this.#continuation() &&
+      this.#continuation()
+    );
+  }
+
+  #continuation(): boolean {
+    return this.#takeBetween(0x80, 0xbf);
+  }
+
+  #token(byte: number): boolean {
+    return this.#advanceIf(this.#skipSpace() === byte);
+  }
+
+  #take(byte: number): boolean {
+    return this.#advanceIf(this.#peek() === byte);
+  }
+
+  #takeOneOf(bytes: ReadonlySet<number>): boolean {
+    return this.#advanceIf(bytes.has(this.#peek()));
+  }
+
+  #takeBetween(min: number, max: number): boolean {
+    const byte = this.#peek();
+    return this.#advanceIf(byte >= min && byte <= max);
+  }
+
+  #advanceIf(matches: boolean): boolean {
+    if (matches) this.#offset += 1;
+    return matches;
+  }
+
+  /** Returns the first byte after the whitespace, without consuming it. */
+  #skipSpace(): number {
+    for (; ; this.#offset += 1) {
+      const byte = this.#peek();
+      if (byte !== 0x20 && byte !== 0x0a && byte !== 0x0d && byte !== 0x09) return byte;
+    }
+  }
+
+  #peek(): number {
+    return this.#offset < this.#bytes.length ? (this.#bytes[this.#offset] ?? 0) : endOfInput;
+  }
+}
+
+function skipPlainAscii(bytes: Uint8Array, start: number): number {
+  const { length } = bytes;
+  for (let offset = start; offset < length; offset += 1) {
+    const byte = bytes[offset] ?? 0;
+    if (byte < 0x20 || byte >= 0x80 || byte === quote || byte === backslash) return offset;
+  }
+  return length;
+}

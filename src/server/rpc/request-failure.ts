@@ -1,0 +1,12 @@
+import type { Refused } from '../../transport/generated/gossipraft/Refused.ts';
+import { refused } from '../refusals.ts';
+import type { ServerContext } from '../server-context.ts';
+
+/**
+ * Logs an unexpected error of one request and returns the refusal for its client. Clients retry at
+ * the next server, so letting the error stop this process would stop the whole cluster.
+ */
+export function reportFailure(context: ServerContext, error: unknown): Refused {
+  context.onRequestError(error);
+  return refused('REFUSAL_INTERNAL', `${context.nodeId} could not produce a response: ${error}`);
+}

@@ -1,0 +1,80 @@
+import { type ServiceWork, unitWorkShape } from '../../agent/unit-work.ts';
+import { textOf } from '../../codec/byte-string.ts';
+import { composeName } from '../../compose/names.ts';
+import type { QueryFields } from '../../machines/machines.ts';
+import { addressesMax } from '../../machines/services/instance.ts';
+import type { Unit } from '../../machines/services/unit.ts';
+import { invalidValue, type Violation, validateEach, validateJson } from './fields.ts';
+
+/**
+ * Checks that agents can read every unit. Allowed commands, images, mounts and addresses depend on
+ * each server's configuration, so each agent enforces them itself.
+ */
+export const validateDeployment = ({ name, units }: QueryFields<'services.plan'>): Violation =>
+  validateNames('name', [name]) ?? validateEach('units', units, validateUnit);
+
+const validateUnit = (unit: Unit): Violation =>
+  validateNames('name', [unit.name]) ??
+  validateNames('services[]', unit.services) ??
+  validateEach('publishes', unit.publishes, ({ service }) =>
+    validateReference('service', service, unit),
+  ) ??
+  validateJson('content', unit.content) ??
+  validateContent(unit);
+
+function validateContent(unit: Unit): Violation {
+  const parsed = unitWorkShape.safeParse(JSON.parse(textOf(unit.content)));
+  if (!parsed.success) {
+    const [issue] = parsed.error.issues;
+    return `${['content', ...(issue?.path ?? [])].join('.')} is invalid: ${issue?.message}`;
+  }
+  const { services, volumes, networks } = parsed.data;
+  const names = services.map(({ name }) => name);
+  if (new Set(names).size !== names.length || names.length !== unit.services.length) {
+    return `content.services must define each of ${JSON.stringify(unit.services)} once`;
+  }
+  // An agent reports one address per port, and could not encode a longer report.
+  const portCount = services.reduce((sum, { ports }) => sum + ports.length, 0);
+  if (portCount > addressesMax) {
+    return `content has ${portCount} ports, expected at most ${addressesMax}`;
+  }
+  return (
+    validateNames('content.volumes[]', volumes) ??
+    validateNames('content.networks[]', networks) ??
+    validateEach('content.services', services, service => validateService(service, unit)) ??
+    validateStartOrder(services)
+  );
+}
+
+const validateService = ({ name, after, mounts }: ServiceWork, unit: Unit): Violation =>
+  validateReference('name', name, unit) ??
+  validateEach('after', after, ({ service }) => validateReference('service', service, unit)) ??
+  validateEach('mounts', mounts, ({ kind, source }) =>
+    kind === 'volume' ? validateNames('source', [source]) : undefined,
+  );
+
+function validateStartOrder(services: readonly ServiceWork[]): Violation {
+  let waiting = services;
+  while (waiting.length > 0) {
+    const names = new Set(waiting.map(({ name }) => name));
+    waiting = waiting.filter(({ after }) => after.some(({ service }) => names.has(service)));
+    if (waiting.length === names.size) {
+      return `content.services has a dependency cycle among ${[...names].join(', ')}`;
+    }
+  }
+  return undefined;
+}
+
+function validateReference(field: string, name: string, { services }: Unit): Violation {
+  if (services.includes(name)) return undefined;
+  return invalidValue(field, name, 'expected a service of this unit');
+}
+
+/** These names become file, container and host names. */
+function validateNames(field: string, names: readonly string[]): Violation {
+  for (const name of names) {
+    const rule = composeName.safeParse(name).error?.issues[0]?.message;
+    if (rule !== undefined) return invalidValue(field, name, rule);
+  }
+  return undefined;
+}

@@ -1,0 +1,32 @@
+import { type ByteString, bytesOf } from '../../codec/byte-string.ts';
+import { scanJson } from '../../codec/scan-json.ts';
+
+/** A message that starts with the path of the invalid field; undefined if the input is valid. */
+export type Violation = string | undefined;
+
+/** The first violation in a list, prefixed with the path of its element. */
+export function validateEach<Item>(
+  field: string,
+  items: readonly Item[],
+  validate: (item: Item) => Violation,
+): Violation {
+  let index = 0;
+  for (const item of items) {
+    const violation = validate(item);
+    if (violation !== undefined) return `${field}[${index}].${violation}`;
+    index += 1;
+  }
+  return undefined;
+}
+
+export const invalidValue = (field: string, value: string | number, rule: string): string =>
+  `${field} is ${JSON.stringify(value)}, ${rule}`;
+
+export const invalidJson = (field: string, errorOffset: number): string =>
+  `${field} is not valid UTF-8 JSON: error at byte ${errorOffset}`;
+
+export function validateJson(field: string, json: ByteString | undefined): Violation {
+  if (json === undefined) return undefined;
+  const scan = scanJson(bytesOf(json));
+  return scan.isValid ? undefined : invalidJson(field, scan.errorOffset);
+}

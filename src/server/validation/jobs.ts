@@ -1,0 +1,95 @@
+import { isTimezone, peoplesCalendar } from '../../calendar.ts';
+import {
+  dateMaxMs,
+  everyMinMs,
+  isReservedId,
+  keepMax,
+  problemOfName,
+  problemOfText,
+} from '../../machines/input-rules.ts';
+import type { NewJob } from '../../machines/jobs/adding.ts';
+import {
+  nameMaxBytes,
+  numberOfId,
+  ownIdMaxBytes,
+  type RulesGiven,
+} from '../../machines/jobs/job.ts';
+import type { TakerWanting } from '../../machines/jobs/working.ts';
+import type { Operation } from '../../machines/machines.ts';
+import type { Recurrence } from '../../machines/schedules/schedule.ts';
+import { invalidValue, type Violation, validateJson } from './fields.ts';
+
+type Input<Name extends Operation['op']> = Extract<Operation, { readonly op: Name }>;
+
+export function validateNewJob(job: NewJob): Violation {
+  if (job.startsAtMs > dateMaxMs) {
+    return invalidValue('startsAtMs', job.startsAtMs, `expected at most ${dateMaxMs} (year 9999)`);
+  }
+  return validateJobId(job.name) ?? validateTemplate(job);
+}
+
+export function validateClaim({ worker }: TakerWanting): Violation {
+  const rule = problemOfText(worker, 2 * nameMaxBytes);
+  return rule && invalidValue('worker', worker, rule);
+}
+
+export function validateSettlement(request: Input<'jobs.settle'>['words'][number]): Violation {
+  if (request.type === 'complete') return validateJson('result', request.result);
+  return request.type === 'heartbeat' ? validateJson('progress', request.progress) : undefined;
+}
+
+export function validateQueueSettings({ queue, settings }: Input<'jobs.configure'>): Violation {
+  // Clearing settings must also work for a queue that was stored under an invalid name.
+  if (Object.values(settings).every(value => value === undefined)) return undefined;
+  for (const [state, count] of Object.entries(settings.keep ?? {})) {
+    if (count > keepMax) {
+      return invalidValue(`settings.keep.${state}`, count, `expected at most ${keepMax}`);
+    }
+  }
+  return validateName('queue', queue) ?? validateRules('settings.rules', settings.rules);
+}
+
+export const validateSchedule = (schedule: Input<'schedules.put'>): Violation =>
+  validateName('id', schedule.id) ?? validateTemplate(schedule) ?? validateTiming(schedule.timing);
+
+function validateTiming(timing: Recurrence): Violation {
+  if (timing.type === 'every') {
+    if (timing.everyMs >= everyMinMs) return undefined;
+    return invalidValue('timing.everyMs', timing.everyMs, `expected at least ${everyMinMs}`);
+  }
+  const { pattern, timezone } = timing;
+  if (!isTimezone(timezone)) {
+    return invalidValue('timing.timezone', timezone, 'expected a time zone such as "Europe/Rome"');
+  }
+  if (peoplesCalendar.next(pattern, timezone, Date.now()) !== undefined) return undefined;
+  return invalidValue('timing.pattern', pattern, 'expected a cron pattern with a future run');
+}
+
+/** The fields that jobs and schedules share. */
+function validateTemplate(job: NewJob | Input<'schedules.put'>): Violation {
+  return (
+    validateName('queue', job.queue) ??
+    validateName('type', job.type) ??
+    (job.group === '' ? undefined : validateName('group', job.group)) ??
+    validateRules('rules', job.rules) ??
+    validateJson('payload', job.payload)
+  );
+}
+
+function validateJobId(id: string | undefined): Violation {
+  // Apply aborts IDs such as "j-17" with `reservedId`, and callers rely on that result.
+  if (id === undefined || numberOfId(id) !== undefined) return undefined;
+  if (isReservedId(id)) return invalidValue('name', id, 'which is reserved');
+  return validateName('name', id, ownIdMaxBytes);
+}
+
+function validateName(field: string, name: string, maxBytes = nameMaxBytes): Violation {
+  const rule = problemOfName(name, maxBytes);
+  return rule && invalidValue(field, name, rule);
+}
+
+function validateRules(field: string, rules: RulesGiven | undefined): Violation {
+  const backoff = rules?.backoff;
+  if (backoff === undefined || backoff.maxMs >= backoff.ms) return undefined;
+  return invalidValue(`${field}.backoff.maxMs`, backoff.maxMs, `expected at least ${backoff.ms}`);
+}

@@ -1,0 +1,93 @@
+import { scanJson } from '../../codec/scan-json.ts';
+import {
+  isContentType,
+  jsonDepthMax,
+  lockNameMaxLength,
+  typeMaxLength,
+} from '../../machines/input-rules.ts';
+import type { Operation } from '../../machines/machines.ts';
+import type { Transaction } from '../../machines/transaction.ts';
+import { validateDeployment } from './deployment.ts';
+import { invalidJson, invalidValue, type Violation, validateEach, validateJson } from './fields.ts';
+import {
+  validateClaim,
+  validateNewJob,
+  validateQueueSettings,
+  validateSchedule,
+  validateSettlement,
+} from './jobs.ts';
+
+/**
+ * Checks the rules that neither the codec nor apply enforces, in both branches. It runs before an
+ * entry is appended, so the rules can change without a new feature level. Names are checked only
+ * where they are created, which keeps objects stored under invalid names removable.
+ */
+export function validateTransaction({ success, failure }: Transaction): Violation {
+  return (
+    validateEach('success', success, validateOperation) ??
+    validateEach('failure', failure, validateOperation)
+  );
+}
+
+function validateOperation(operation: Operation): Violation {
+  switch (operation.op) {
+    case 'journal.append':
+      return validateBatch(operation.data, operation.count);
+    case 'keys.put':
+      return validateContentType(operation.type);
+    case 'keys.acquire':
+      return (
+        validateLockName('lock', operation.lock) ?? validateLockName('holder', operation.holder)
+      );
+    case 'jobs.add':
+      return validateEach('jobs', operation.jobs, validateNewJob);
+    case 'jobs.claim':
+      return validateEach('takers', operation.takers, validateClaim);
+    case 'jobs.settle':
+      return validateEach('words', operation.words, validateSettlement);
+    case 'jobs.finish':
+      return validateJson('result', operation.result);
+    case 'jobs.configure':
+      return validateQueueSettings(operation);
+    case 'schedules.put':
+      return validateSchedule(operation);
+    case 'services.deploy':
+      return validateDeployment(operation);
+    // These carry the leader's clock, configuration or failure detection.
+    case 'keys.limit':
+    case 'jobs.limit':
+    case 'leases.expire':
+    case 'schedules.fire':
+    case 'services.renew':
+      return invalidValue('op', operation.op, 'which only the leader may propose');
+    default:
+      return undefined;
+  }
+}
+
+/** A journal batch is a JSON array of exactly `count` objects. */
+export function validateBatch(data: Uint8Array, count: number): Violation {
+  const scan = scanJson(data);
+  if (!scan.isValid) return invalidJson('data', scan.errorOffset);
+  if (!scan.isArray) return 'data is not an array, expected a JSON array of objects';
+  if (scan.firstNonObject !== undefined) {
+    return `data[${scan.firstNonObject}] is not an object, expected a JSON array of objects`;
+  }
+  const objectDepth = scan.depth - 1;
+  if (objectDepth > jsonDepthMax) {
+    return `data has an object of ${objectDepth} nested levels, expected at most ${jsonDepthMax}`;
+  }
+  if (scan.elementCount === count) return undefined;
+  return invalidValue('count', count, `expected ${scan.elementCount}, the length of data`);
+}
+
+function validateContentType(type: string): Violation {
+  if (isContentType(type)) return undefined;
+  const rule = `expected an HTTP header value of at most ${typeMaxLength} characters`;
+  return invalidValue('type', type, rule);
+}
+
+function validateLockName(field: string, { length }: string): Violation {
+  if (length <= lockNameMaxLength) return undefined;
+  return `${field} has ${length} characters, expected at most ${lockNameMaxLength}`;
+}
