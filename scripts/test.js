@@ -1,7 +1,9 @@
 /*
- * All tests, or those that are named. End-to-end tests ask the machine to be in time, so they run
- * one file after the other. They mostly wait, and the simulator, which knows no real time, takes
- * what they leave of the cores. Then come the planted bugs, and all others, two files at once.
+ * Runs a test suite against the current build.
+ *
+ *   node scripts/test.js              the fast suite, which needs only Node.js
+ *   node scripts/test.js --extended   every test that is not in the fast suite
+ *   node scripts/test.js FILE...      the named test files
  */
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';
@@ -9,31 +11,43 @@ import { constants, setPriority } from 'node:os';
 import { text } from 'node:stream/consumers';
 
 const endToEnd = 'test/e2e/**';
-const seeds = 'test/simulation/seeds.test.ts';
+const slow = 'test/**/*.extended.test.ts';
+const simulation = 'test/simulation/*.extended.test.ts';
 const mutants = 'test/mutants/**';
-const others = ['**', ...[endToEnd, seeds, mutants].map(pattern => `!${pattern}`)];
 
-/** A failure stops nothing: what comes after it is worth knowing of, too. */
-async function awaitEnd(child) {
+const except = (...patterns) => patterns.map(pattern => `!${pattern}`);
+
+/** Records a failure in the exit code, so that the remaining groups still run. */
+async function awaitExit(child) {
   const [code] = await once(child, 'close');
   if (code !== 0) process.exitCode = 1;
 }
 
-const run = (...words) => awaitEnd(spawn('ava', words, { stdio: 'inherit' }));
+const run = (...args) => awaitExit(spawn('ava', args, { stdio: 'inherit' }));
 
-/** At the lowest priority. Resolves with its output, which would be mixed with the others'. */
-async function runInBackground(pattern) {
-  const child = spawn('ava', [pattern], { stdio: ['ignore', 'pipe', 'inherit'] });
+/** Runs at the lowest priority and returns the output, which would otherwise be interleaved. */
+async function runInBackground(...args) {
+  const child = spawn('ava', args, { stdio: ['ignore', 'pipe', 'inherit'] });
   setPriority(child.pid, constants.priority.PRIORITY_LOW);
-  const [output] = await Promise.all([text(child.stdout), awaitEnd(child)]);
+  const [output] = await Promise.all([text(child.stdout), awaitExit(child)]);
   return output;
 }
 
-const named = process.argv.slice(2);
-if (named.length > 0) await run(...named);
-else {
-  const [simulated] = await Promise.all([runInBackground(seeds), run(endToEnd)]);
-  await new Promise(resolve => process.stdout.write(simulated, resolve));
+/**
+ * Tests with real clusters depend on timeouts, so they run one file at a time. They mostly wait,
+ * and the simulator, which runs on virtual time, uses the CPU that they leave idle.
+ */
+async function runExtended() {
+  const [simulationOutput] = await Promise.all([
+    runInBackground('--timeout', '40m', simulation),
+    run(endToEnd, slow, ...except(simulation, mutants)),
+  ]);
+  await new Promise(resolve => process.stdout.write(simulationOutput, resolve));
   await run(mutants);
-  await run('--concurrency', '2', ...others);
 }
+
+const args = process.argv.slice(2);
+const avaArgs = args.filter(arg => arg !== '--extended');
+if (avaArgs.length > 0) await run(...avaArgs);
+else if (args.length > 0) await runExtended();
+else await run('--concurrency', '3', '**', ...except(endToEnd, slow, mutants));

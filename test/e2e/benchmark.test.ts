@@ -1,22 +1,16 @@
-import { spawnSync } from 'node:child_process';
 import { mkdtempSync, readdirSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import test from 'ava';
 import { runSuites } from '../bench/run-suites.ts';
 import { writeReport } from '../bench/write-report.ts';
+import { missingProgram, testUnless } from '../fixtures/prerequisites.ts';
 
+const test = testUnless(missingProgram('h2load'));
 const scale = 0.001;
 
 /* Of a benchmark on a machine with others at work, only this can be judged: is it right? */
 
 test('under every load of the benchmark nothing is lost, doubled, made up or refused', async t => {
-  if (spawnSync('h2load', ['--version']).status !== 0) {
-    t.log('NOT TESTED, for there is no h2load here');
-    // Where changes are judged, it must not be passed over.
-    t.is(process.env['CI'], undefined);
-    return;
-  }
   const folder = mkdtempSync(join(tmpdir(), 'gossip-raft-report-'));
   t.teardown(() => rmSync(folder, { recursive: true }));
   const names = ['smoke', 'sizes', 'watch', 'start', 'restart', 'endurance'] as const;

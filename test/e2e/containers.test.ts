@@ -1,6 +1,7 @@
 import test from 'ava';
 import { isApart, problemApart, testApart } from '../fixtures/apart.ts';
 import { Podman } from '../fixtures/podman.ts';
+import { testUnless } from '../fixtures/prerequisites.ts';
 import { containerCases } from './container-cases.ts';
 import { containerFleetCases } from './container-fleet-cases.ts';
 
@@ -14,11 +15,10 @@ if (isApart) {
     test.serial(title, t => play(t, podman));
   }
 } else {
-  test('services run in the containers of a real engine', async t => {
-    const problem = await problemApart(['podman', 'runc', 'iptables', 'busybox']);
-    if (problem === undefined) t.log(await testApart('test/e2e/containers.test.ts'));
-    else t.log(`NOT TESTED, for no container engine can start here: ${problem}`);
-    // Where changes are judged, it must not be passed over.
-    t.true(problem === undefined || process.env['CI'] === undefined);
+  const missing = await problemApart(['podman', 'runc', 'iptables', 'busybox']);
+  testUnless(missing)('services run in the containers of a real engine', async t => {
+    const output = await testApart('test/e2e/containers.test.ts');
+    t.log(output);
+    t.true(output.includes(`${containerCases.length + containerFleetCases.length} tests passed`));
   });
 }

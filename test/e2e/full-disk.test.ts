@@ -2,22 +2,20 @@ import { execFileSync } from 'node:child_process';
 import { mkdirSync, mkdtempSync, rmSync, statfsSync, symlinkSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import test, { type ExecutionContext } from 'ava';
+import type { ExecutionContext } from 'ava';
 import { mebibyte } from '../../src/words.ts';
+import { missingNamespaces, testUnless } from '../fixtures/prerequisites.ts';
 import { TestCluster } from '../fixtures/test-cluster.ts';
 import { until } from '../fixtures/until.ts';
 
+const test = testUnless(missingNamespaces());
 const ids = ['n0', 'n1', 'n2'];
 
-/** A small disk of its own; undefined where this user may mount none. */
-function smallDisk(t: ExecutionContext): string | undefined {
+/** Mounts a 64 MiB file system and returns its path. */
+function smallDisk(t: ExecutionContext): string {
   const path = mkdtempSync(join(tmpdir(), 'gossip-raft-disk-'));
   t.teardown(() => rmSync(path, { recursive: true }));
-  try {
-    execFileSync('mount', ['-t', 'tmpfs', '-o', 'size=64m', 'tmpfs', path], { stdio: 'pipe' });
-  } catch {
-    return undefined;
-  }
+  execFileSync('mount', ['-t', 'tmpfs', '-o', 'size=64m', 'tmpfs', path], { stdio: 'pipe' });
   t.teardown(() => execFileSync('umount', ['-l', path]));
   return path;
 }
@@ -38,13 +36,8 @@ type Rig = {
   readonly isTaken: () => Promise<boolean>;
 };
 
-async function rigOn(t: ExecutionContext): Promise<Rig | undefined> {
+async function rigOn(t: ExecutionContext): Promise<Rig> {
   const disks = ids.map(() => smallDisk(t));
-  if (disks.includes(undefined)) {
-    t.log('SKIPPED: no file system can be mounted here');
-    t.pass();
-    return undefined;
-  }
   const cluster = await TestCluster.create(t, { limits: { snapshotIntervalBytes: mebibyte } });
   const root = join(cluster.folder, 'data');
   mkdirSync(root);
@@ -65,73 +58,61 @@ async function rigOn(t: ExecutionContext): Promise<Rig | undefined> {
   };
 }
 
-test.serial(
-  'full disks refuse writes and nothing else, also after a restart, and recover by themselves',
-  async t => {
-    const rig = await rigOn(t);
-    if (rig === undefined) return;
-    const { cluster, diskOf, isRefused, isTaken } = rig;
-    const isRead = async (): Promise<void> => {
-      const { status, body } = await cluster.get<{ entries: readonly unknown[] }>(
-        '/v1/entries?from=1',
-      );
-      t.is(status, 200);
-      t.true(body.entries.length >= 1);
-    };
-    const fillers = ids.map(id => fillUp(diskOf(id), 'filler'));
-    await until('writes are refused', isRefused);
-    await isRead();
-    const { health, reason } = await until('all three say so', async () => {
-      const view = await cluster.view();
-      return view.reason.includes('n0, n1, n2 have a full disk') ? view : undefined;
-    });
-    t.is(health, 'YELLOW', reason);
-    for (const id of ids) t.is(cluster.process(id).exitCode, null, `${id} lives`);
-
-    await cluster.kill(...ids);
-    fillers.push(...ids.map(id => fillUp(diskOf(id), 'more')));
-    for (const id of ids) cluster.startServer(id);
-    await cluster.leader();
-    await isRead();
-    await until('writes are still refused', isRefused);
-
-    for (const filler of fillers) rmSync(filler);
-    await until('writes are taken', isTaken);
-    t.true(ids.some(id => /the disk has room again/.test(cluster.output(id))));
-  },
-);
-
-test.serial(
-  'one full disk: a follower waits and catches up, a leader refuses until another one leads',
-  async t => {
-    const rig = await rigOn(t);
-    if (rig === undefined) return;
-    const { cluster, diskOf, isRefused, isTaken } = rig;
-    const leader = await cluster.leader();
-    const [follower = '', other = ''] = ids.filter(id => id !== leader);
-    const filler = fillUp(diskOf(follower), 'filler');
-    await until('it is said', async () =>
-      (await cluster.view()).reason.includes(`${follower} has a full disk`),
+test('full disks refuse writes and nothing else, also after a restart, and recover by themselves', async t => {
+  const { cluster, diskOf, isRefused, isTaken } = await rigOn(t);
+  const isRead = async (): Promise<void> => {
+    const { status, body } = await cluster.get<{ entries: readonly unknown[] }>(
+      '/v1/entries?from=1',
     );
-    t.true(await isTaken(), 'the others are a majority');
-    rmSync(filler);
-    await cluster.reaches('GREEN');
-    const [own = []] = await cluster.entriesOfAll();
-    t.true(own.length >= 2);
+    t.is(status, 200);
+    t.true(body.entries.length >= 1);
+  };
+  const fillers = ids.map(id => fillUp(diskOf(id), 'filler'));
+  await until('writes are refused', isRefused);
+  await isRead();
+  const { health, reason } = await until('all three say so', async () => {
+    const view = await cluster.view();
+    return view.reason.includes('n0, n1, n2 have a full disk') ? view : undefined;
+  });
+  t.is(health, 'YELLOW', reason);
+  for (const id of ids) t.is(cluster.process(id).exitCode, null, `${id} lives`);
 
-    const second = fillUp(diskOf(leader), 'filler');
-    await until('the leader refuses', isRefused);
-    await cluster.send('POST', '/v1/leader/transfer', JSON.stringify({ to: other }));
-    await until('another one takes them', isTaken);
-    rmSync(second);
-    await cluster.reaches('GREEN');
-  },
-);
+  await cluster.kill(...ids);
+  fillers.push(...ids.map(id => fillUp(diskOf(id), 'more')));
+  for (const id of ids) cluster.startServer(id);
+  await cluster.leader();
+  await isRead();
+  await until('writes are still refused', isRefused);
 
-test.serial('a vote that finds no room, and no reserve, is one sentence and a stop', async t => {
-  const rig = await rigOn(t);
-  if (rig === undefined) return;
-  const { cluster, diskOf, isRefused } = rig;
+  for (const filler of fillers) rmSync(filler);
+  await until('writes are taken', isTaken);
+  t.true(ids.some(id => /the disk has room again/.test(cluster.output(id))));
+});
+
+test('one full disk: a follower waits and catches up, a leader refuses until another one leads', async t => {
+  const { cluster, diskOf, isRefused, isTaken } = await rigOn(t);
+  const leader = await cluster.leader();
+  const [follower = '', other = ''] = ids.filter(id => id !== leader);
+  const filler = fillUp(diskOf(follower), 'filler');
+  await until('it is said', async () =>
+    (await cluster.view()).reason.includes(`${follower} has a full disk`),
+  );
+  t.true(await isTaken(), 'the others are a majority');
+  rmSync(filler);
+  await cluster.reaches('GREEN');
+  const [own = []] = await cluster.entriesOfAll();
+  t.true(own.length >= 2);
+
+  const second = fillUp(diskOf(leader), 'filler');
+  await until('the leader refuses', isRefused);
+  await cluster.send('POST', '/v1/leader/transfer', JSON.stringify({ to: other }));
+  await until('another one takes them', isTaken);
+  rmSync(second);
+  await cluster.reaches('GREEN');
+});
+
+test('a vote that finds no room, and no reserve, is one sentence and a stop', async t => {
+  const { cluster, diskOf, isRefused } = await rigOn(t);
   for (const id of ids) fillUp(diskOf(id), 'filler');
   await until('writes are refused', isRefused);
   const leader = await cluster.leader();

@@ -77,7 +77,7 @@ async function huntOne(
 
 /**
  * A seed that fails without the bug, too, has not found it. Of the first ones it is known that they
- * pass: `test/simulation/seeds.test.ts` runs them all.
+ * pass: `test/simulation/seeds.extended.test.ts` runs them all.
  */
 const isOurFault = async (found: Found | undefined): Promise<boolean> =>
   (found?.seed ?? 0) > seedsThatPass && (await runSeed(found?.seed ?? 0)).type === 'failed';
