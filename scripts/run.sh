@@ -1,12 +1,14 @@
 #!/bin/sh
-# Starts N servers in the background, 3 when it is not told: scripts/run.sh [N]
+# Starts N servers in the background: scripts/run.sh [N]
+# An existing cluster is resized to N and keeps its data. N defaults to its last size, or else 3.
 # In containers when an engine answers and setup.sh has made the image, else as processes. Each has
 # a door for people (HTTP, from 8081 on) and raft.db. RAFT_UNRELIABLE_RPC and
 # RAFT_FORCE_MORE_REELECTION are handed on; RAFT_HTTP_PORT, RAFT_PORT and RAFT_RUN_DIR say where else
 # the first doors and the data shall be, RAFT_WITHOUT_CONTAINERS=1 that processes are wanted.
 set -eu
 . "$(dirname "$0")/common.sh"
-count=${1:-3}
+previous=$(grep -so '"port"' "$run/cluster-configuration.json" | grep -c .) || previous=3
+count=${1:-$previous}
 case $count in
   '' | 0* | *[!0-9]* | ???*)
     echo "run.sh: \"$count\" servers: expected a number from 1 to 99" >&2
@@ -52,9 +54,9 @@ start() { # NAME PORT
 }
 
 is_ready='fetch(process.argv[1]).then(({ ok }) => process.exit(ok ? 0 : 1), () => process.exit(1))'
-await() { # NAME PORT
+await() { # NAME PORT PATH
   tries=0
-  until node -e "$is_ready" "http://127.0.0.1:$2/readyz"; do
+  until node -e "$is_ready" "http://127.0.0.1:$2/$3"; do
     tries=$((tries + 1))
     if [ "$tries" -ge 100 ]; then
       echo "run.sh: $1 is not ready; its last words:" >&2
@@ -72,9 +74,25 @@ while [ "$place" -lt "$count" ]; do
   place=$((place + 1))
 done
 place=0
-echo "$count servers run as $kind, with their data and logs in $run"
 while [ "$place" -lt "$count" ]; do
-  await "n$place" $((http + place))
+  await "n$place" $((http + place)) livez
+  place=$((place + 1))
+done
+
+# The stored membership may differ from the file that was just written.
+if [ "$kind" = processes ]; then
+  members=$(node "$main" reconcile-local --config "$run/cluster-configuration.json")
+else
+  members=$("$engine" run --rm --network host --volume "$run:/data" \
+    "$image" reconcile-local --config /data/cluster-configuration.json)
+fi
+
+place=0
+echo "$count servers run as $kind, with their data and logs in $run"
+[ "$members" = "$count" ] ||
+  echo "The cluster has $members members: the others are not managed by this script."
+while [ "$place" -lt "$count" ]; do
+  await "n$place" $((http + place)) readyz
   echo "n$place  http://127.0.0.1:$((http + place))"
   place=$((place + 1))
 done

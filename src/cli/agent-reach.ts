@@ -1,3 +1,4 @@
+import { canonicalHost, hostName } from '../addresses.ts';
 import { AgentServer, type AgentServerOptions } from '../agent/reach/agent-server.ts';
 import { PublishedPorts } from '../agent/reach/published-ports.ts';
 import type { ClusterClient } from '../client/cluster-client.ts';
@@ -18,15 +19,15 @@ export async function startReach(
   { nodes, workloads }: LoadedConfiguration,
   { client, ...options }: { readonly client: ClusterClient } & Omit<AgentServerOptions, 'host'>,
 ): Promise<Reach> {
-  const addresses = ['127.0.0.1', ...(workloads?.allow.addresses ?? [])];
+  const addresses = ['127.0.0.1', ...(workloads?.allow.addresses ?? [])].map(canonicalHost);
   // Their owner may be about to come back.
   const ownPorts = new Set(Object.values(nodes).map(({ port }) => port));
   const ports = new PublishedPorts(
-    ({ host, port }) => addresses.includes(host) && !ownPorts.has(port),
+    ({ host, port }) => addresses.includes(canonicalHost(host)) && !ownPorts.has(port),
   );
   const follower = new RouteFollower(client, node, ports);
   const { host: named = 'localhost' } = nodes[node] ?? {};
-  const host = named === 'localhost' ? '127.0.0.1' : named;
+  const host = hostName(named);
   const server = await AgentServer.start({ ...options, host }).catch((error: Error) => {
     process.stderr.write(`others cannot reach the services of ${node}: ${error.message}\n`);
     return undefined;

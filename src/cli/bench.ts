@@ -1,5 +1,7 @@
 import { Agent, request as requestOver } from 'node:http';
+import { Agent as HttpsAgent } from 'node:https';
 import { createHistogram, performance, type RecordableHistogram } from 'node:perf_hooks';
+import { parseGatewayUrl } from '../addresses.ts';
 import { StartupError } from '../errors/startup-error.ts';
 
 type Options = {
@@ -18,7 +20,10 @@ const microsecondsPerMs = 1000;
 export async function bench(options: Options): Promise<void> {
   const { clients, entries, seconds, warmup, read } = options;
   const url = baseOf(options.url);
-  const agent = new Agent({ keepAlive: true, maxSockets: clients });
+  const agent = new (url.startsWith('https:') ? HttpsAgent : Agent)({
+    keepAlive: true,
+    maxSockets: clients,
+  });
   const request = read === undefined ? putOf(entries) : await readOf(read, url, agent);
   await run({ url, agent, request, clients, seconds: warmup });
   const { histogram, elapsedMs } = await run({ url, agent, request, clients, seconds });
@@ -39,8 +44,8 @@ export async function bench(options: Options): Promise<void> {
 
 /** Without a path; throws a StartupError when it leads to no client server. */
 function baseOf(text: string): string {
-  const url = URL.canParse(text) ? new URL(text) : undefined;
-  if (url?.protocol === 'http:') return url.origin;
+  const url = parseGatewayUrl(text);
+  if (url !== undefined) return new URL(url).origin;
   throw new StartupError(
     `expected a URL like "http://127.0.0.1:8000", got ${JSON.stringify(text)}`,
   );

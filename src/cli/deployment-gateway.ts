@@ -1,3 +1,4 @@
+import { formatAddress } from '../addresses.ts';
 import type { ClusterClient } from '../client/cluster-client.ts';
 import { isWholeDocument } from '../compose/read-deployment.ts';
 import type { Workloads } from '../config/cluster-configuration.ts';
@@ -26,7 +27,7 @@ export async function openDeploymentGateway(
   try {
     const isWhole = isWholeDocument;
     const door = await DeploymentDoor.open({ host, port, token, isWhole, answer });
-    say(`takes deployments on ${host}:${door.port}`);
+    say(`takes deployments on ${formatAddress({ host, port: door.port })}`);
     return door;
   } catch (error) {
     say(`takes no deployments over TCP: ${(error as Error).message}`);

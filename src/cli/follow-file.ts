@@ -1,5 +1,5 @@
 import { setTimeout as wait } from 'node:timers/promises';
-import { addressText } from '../addresses.ts';
+import { addressText, formatAddress } from '../addresses.ts';
 import { changeMembers } from '../client/change-members.ts';
 import { ServerCalls } from '../client/server-calls.ts';
 import type { ServerAddress } from '../client/server-connection.ts';
@@ -25,7 +25,11 @@ function differenceOf(before: Nodes, after: Nodes): MemberChange[] {
       const old = before[id];
       return old === undefined || addressText(old) !== addressText(node);
     })
-    .map(([id, node]) => ({ type: 'put' as const, id: id as NodeId, address: addressText(node) }));
+    .map(([id, node]) => ({
+      type: 'put' as const,
+      id: id as NodeId,
+      address: formatAddress(node),
+    }));
   const removed = Object.keys(before).filter(id => after[id] === undefined);
   return [...put, ...removed.map(id => ({ type: 'remove' as const, id: id as NodeId }))];
 }

@@ -1,5 +1,6 @@
 import { resolve } from 'node:path';
 import { setTimeout as wait } from 'node:timers/promises';
+import { isDeepStrictEqual } from 'node:util';
 import pc from 'picocolors';
 import { type ClusterView, viewCluster } from '../client/cluster-view.ts';
 import { healthSentence } from '../client/health.ts';
@@ -9,6 +10,7 @@ import { type RunningGateway, runGateway } from '../gateway/run-gateway.ts';
 import { EventLog, type LogFormat } from '../logging/event-log.ts';
 import { chooseConfiguration } from './choose-configuration.ts';
 import { fail } from './fail.ts';
+import { LocalMembership } from './local-membership.ts';
 import { LocalServers } from './local-servers.ts';
 import { nextFreePort } from './next-free-port.ts';
 import { stopOnSignal } from './stop-on-signal.ts';
@@ -58,16 +60,32 @@ export async function runLocalCluster(options: Options): Promise<void> {
     },
   });
   servers.want(Object.keys(configuration.nodes));
+  let hasFileChanged = false;
   // The servers propose what has changed; here, the new ones are started.
   const unwatch = watchConfiguration(configuration.path, {
-    changed: ({ nodes }) => servers.want(Object.keys(nodes)),
+    changed: ({ nodes }) => {
+      hasFileChanged ||= !isDeepStrictEqual(nodes, configuration.nodes);
+      servers.want(Object.keys(nodes));
+    },
     invalid: () => undefined,
   });
   stopOnSignal(stop);
   const isOver = (): boolean => isStopping;
-  await leaderOf(gateway, log, isOver);
+  const election = leaderOf(gateway, log, isOver);
   // Those of another local cluster may have answered at the same addresses.
   while (servers.servingCount === 0 && !isStopping) await wait(pollMs);
+  await new LocalMembership({
+    client: gateway.client,
+    configuration: {
+      ...configuration,
+      dataRoot: resolve(options.dataDir ?? configuration.dataRoot),
+    },
+    log: message => log.say('info', message),
+    isCancelled: () => isStopping || hasFileChanged,
+  })
+    .reconcile()
+    .catch((error: Error) => log.say('warn', error.message));
+  await election;
   const tookMs = Date.now() - startedAt;
   const health = await settledHealth(gateway, isOver);
   if (!isStopping) printWelcome(configuration, gateway, options, { tookMs, health });
@@ -115,13 +133,13 @@ async function settledHealth(
 }
 
 function printWelcome(
-  { clusterName, nodes, dataRoot }: LoadedConfiguration,
+  { clusterName, dataRoot }: LoadedConfiguration,
   { port, client }: RunningGateway,
   { dataDir }: Options,
   { tookMs, health }: { readonly tookMs: number; readonly health: ClusterView },
 ): void {
   const url = `http://127.0.0.1:${port}`;
-  const servers = Object.entries(nodes).map(([id, { host, port: own }]) => `${id} ${host}:${own}`);
+  const servers = health.members.map(({ id, address }) => `${id} ${address}`);
   const count = servers.length === 1 ? '1 server' : `${servers.length} servers`;
   const lines = [
     '',

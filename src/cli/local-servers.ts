@@ -190,7 +190,7 @@ async function silence(child: ChildProcess): Promise<void> {
   await Promise.race([silent, wait(silenceMaxMs, undefined, { ref: false })]);
 }
 
-async function stopChild(child: ChildProcess): Promise<void> {
+export async function stopChild(child: ChildProcess): Promise<void> {
   if (hasEnded(child)) return;
   const exited = once(child, 'exit');
   child.kill('SIGTERM');

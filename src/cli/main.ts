@@ -3,6 +3,7 @@ import { Command, Option } from 'commander';
 import { StartupError } from '../errors/startup-error.ts';
 import { knownLevel } from '../machines/transaction.ts';
 import { version } from '../package.ts';
+import { checkPlatform } from './check-platform.ts';
 import { addEvaluateCommands } from './evaluation/program.ts';
 import { fail } from './fail.ts';
 import { addJobCommands } from './job-program.ts';
@@ -13,6 +14,7 @@ import {
   formatOption,
   hostOption,
   recordsOption,
+  unlistedAddressOption,
   wholeNumber,
   withSettings,
 } from './options.ts';
@@ -38,6 +40,7 @@ const program = new Command('gossip-raft')
     'tell the version, and which commands of the log it knows',
   )
   .configureOutput({ outputError: (text, write) => write(sentenceOf(text)) })
+  .hook('preAction', checkPlatform)
   .showSuggestionAfterError();
 
 program
@@ -48,6 +51,7 @@ program
   .addOption(dataOption())
   .addOption(formatOption())
   .addOption(recordsOption())
+  .addOption(unlistedAddressOption())
   .option('--sqlite', 'keep raft.db in its folder: the log, the jobs and the queues, for sqlite3')
   .option('--http <port>', 'open an HTTP door for people, too, as the client server is', portNumber)
   .addOption(hostOption())
@@ -64,6 +68,15 @@ program
   .action(async (name: string) => {
     const { runAgent } = await import('./agent.ts');
     await runAgent(name);
+  });
+
+program
+  .command('reconcile-local', { hidden: true })
+  .description('match the members of a single-machine cluster to its configuration')
+  .addOption(configOption())
+  .action(async options => {
+    const { reconcileLocal } = await import('./local-membership.ts');
+    await reconcileLocal(options);
   });
 
 program

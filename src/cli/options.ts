@@ -1,4 +1,11 @@
 import { type Command, InvalidArgumentError, Option } from 'commander';
+import {
+  type Endpoint,
+  hostRule,
+  parseAddress,
+  parseHost,
+  problemOfAddress,
+} from '../addresses.ts';
 
 /* Flags and numbers that several commands take. */
 
@@ -20,7 +27,13 @@ export const recordsOption = (): Option =>
   new Option('--text-records', 'keep the log, the term and the events as text files for people');
 
 export const hostOption = (): Option =>
-  new Option('--host <host>', 'the address on which HTTP is listened to').default('127.0.0.1');
+  new Option('--host <host>', 'the address on which HTTP is listened to')
+    .argParser(parseHostArgument)
+    .default('127.0.0.1');
+export const unlistedAddressOption = (): Option =>
+  new Option('--unlisted-address <address>', 'run a member that the configuration no longer lists')
+    .argParser(parseAddressArgument)
+    .hideHelp();
 export const allowedHostsOption = (): Option =>
   new Option('--allowed-hosts <name...>', 'names under which it is reached, beside localhost');
 
@@ -67,6 +80,18 @@ export const wholeNumber =
     const limits = most === Number.MAX_SAFE_INTEGER ? `${least} on` : `${least} to ${most}`;
     throw new InvalidArgumentError(`Expected a whole number from ${limits}.`);
   };
+
+function parseHostArgument(text: string): string {
+  const host = parseHost(text);
+  if (host === undefined) throw new InvalidArgumentError(hostRule);
+  return host;
+}
+
+function parseAddressArgument(text: string): Endpoint {
+  const problem = problemOfAddress(text);
+  if (problem !== undefined) throw new InvalidArgumentError(problem);
+  return parseAddress(text);
+}
 
 function nonEmpty(text: string): string {
   if (text !== '') return text;

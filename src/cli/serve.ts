@@ -1,6 +1,7 @@
 import { resolve } from 'node:path';
 import { setFlagsFromString } from 'node:v8';
-import { serverSettings, withOwnHost } from '../config/environment.ts';
+import { type Endpoint, isWildcard } from '../addresses.ts';
+import { type ServerSettings, serverSettings, withOwnHost } from '../config/environment.ts';
 import { type LoadedConfiguration, loadConfiguration } from '../config/load-configuration.ts';
 import { StartupError } from '../errors/startup-error.ts';
 import type { RunningGateway } from '../gateway/run-gateway.ts';
@@ -29,7 +30,22 @@ type ServeOptions = DoorFlags & {
   readonly sqlite?: boolean;
   /** Port of a client server in the same process; undefined: there is none. */
   readonly http?: number;
+  /** Listen address of a member that runs only to take part in its own removal. */
+  readonly unlistedAddress?: Endpoint;
 };
+
+/** Returns the server list as announced to peers (`nodes`) and as used to listen (`listening`). */
+function resolveAddresses(
+  { nodes }: LoadedConfiguration,
+  id: string,
+  { ownHost: host }: ServerSettings,
+  { unlistedAddress }: ServeOptions,
+) {
+  const all = unlistedAddress === undefined ? nodes : { ...nodes, [id]: unlistedAddress };
+  // Announcing a wildcard would make every peer connect to its own machine.
+  const own = { id, host: host !== undefined && isWildcard(host) ? undefined : host };
+  return { own, nodes: withOwnHost(all, own), listening: withOwnHost(all, { id, host }) };
+}
 
 /** `gossip-raft server NAME`: runs one server until it is told to stop. */
 export async function serve(options: ServeOptions): Promise<void> {
@@ -40,13 +56,12 @@ export async function serve(options: ServeOptions): Promise<void> {
   const settings = serverSettings(configuration.path, process.env);
   const troubles = wantedTroubles(process.env);
   const nodeId = options.name ?? configuration.ownServer ?? demandName(configuration);
-  const own = { id: nodeId, host: settings.ownHost };
+  const { own, nodes, listening } = resolveAddresses(configuration, nodeId, settings, options);
   const dataRoot =
     options.dataDir === undefined ? configuration.dataRoot : resolve(options.dataDir);
-  const nodes = withOwnHost(configuration.nodes, own);
   const starting = runServer({
     nodeId,
-    configuration: { ...configuration, nodes },
+    configuration: { ...configuration, nodes: listening },
     dataRoot,
     logFormat: options.logFormat,
     settings,

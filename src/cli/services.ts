@@ -1,6 +1,7 @@
 import { userInfo } from 'node:os';
 import { parse } from 'node:path';
 import { pipeline } from 'node:stream/promises';
+import { formatAddress } from '../addresses.ts';
 import type { ClusterClient } from '../client/cluster-client.ts';
 import { readLogs } from '../client/service-logs.ts';
 import { textOf } from '../codec/byte-string.ts';
@@ -116,7 +117,7 @@ export const showService = (name: string, options: Options): Promise<void> =>
     }
     const { nodes } = (await client.query('services.nodes', {}, byLease, commandTimeoutMs)).answer;
     for (const { host, port, service, message } of publishedBody(answer.found, nodes)) {
-      print(`${service}\t${host}:${port}\t${message}`.trimEnd());
+      print(`${service}\t${formatAddress({ host, port })}\t${message}`.trimEnd());
     }
     const asked = { deployment: name, instance: undefined, limit: decisionsShown };
     const known = await client.query('services.decisions', asked, byLease, commandTimeoutMs);

@@ -1,3 +1,4 @@
+import { formatAddress } from '../addresses.ts';
 import type { LoadedConfiguration } from '../config/load-configuration.ts';
 import type { Level } from '../events/sentences.ts';
 import { type RunningGateway, runGateway } from '../gateway/run-gateway.ts';
@@ -26,6 +27,6 @@ export async function startGateway(options: {
     onWarning: sentence => say('warn', sentence),
     onError: (request, error) => say('error', `request ${request}: ${error.stack}`),
   });
-  say('info', `listens on http://${flags.host}:${gateway.port}`);
+  say('info', `listens on http://${formatAddress({ host: flags.host, port: gateway.port })}`);
   return gateway;
 }

@@ -1,4 +1,4 @@
-import { addressText } from '../addresses.ts';
+import { formatAddress } from '../addresses.ts';
 import type { Config, Fact, GossipEntry, Member } from '../consensus/types.ts';
 import type { Timing } from '../words.ts';
 import type { ServerDescription } from './cluster-client.ts';
@@ -58,7 +58,7 @@ export function memberView(
   const member = config?.members.find(one => one.id === id);
   return {
     id,
-    address: addressText(endpoint),
+    address: formatAddress(endpoint),
     reachable: own !== undefined,
     standing: config === undefined && own === undefined ? 'unknown' : standingOf(member),
     isFollowing: isFollowing(id, leader),

@@ -1,4 +1,5 @@
 import { z } from 'zod';
+import { parseHost } from '../addresses.ts';
 import { ignored, keys, supported } from './keys.ts';
 import { longForms } from './lists.ts';
 
@@ -24,7 +25,8 @@ const range = z
   );
 
 const protocol = z.literal('tcp', { error: 'expected "tcp": nothing else is passed on' });
-const shortPattern = /^(?:(?:(?<host>\[[^\]]+\]|[^:]*):)?(?<published>[\d-]*):)?(?<target>[\d-]+)$/;
+const shortPattern =
+  /^(?:(?:(?<host>\[[^\]]+\]|[^:]*|[\da-fA-F]*:[\da-fA-F]*:[\da-fA-F:.]*):)?(?<published>[\d-]*):)?(?<target>[\d-]+)$/;
 
 /** `127.0.0.1:8080:80/tcp`, of which all but the last port may be missing. */
 function longPort(short: string): object | undefined {
@@ -34,7 +36,7 @@ function longPort(short: string): object | undefined {
   return {
     target,
     ...(published === undefined || published === '' ? {} : { published }),
-    ...(host === undefined || host === '' ? {} : { host_ip: host.replace(/^\[(.*)\]$/, '$1') }),
+    ...(host === undefined || host === '' ? {} : { host_ip: parseHost(host) ?? host }),
     ...(by === undefined ? {} : { protocol: by }),
   };
 }

@@ -1,3 +1,4 @@
+import { canonicalHost, hostName, parseHost } from '../addresses.ts';
 import type { Published } from '../machines/services/unit.ts';
 import type { ComposeDocument } from './document-keys.ts';
 import type { NamedService } from './groups.ts';
@@ -18,7 +19,7 @@ const loopback = '127.0.0.1';
 export const publishedBy = ([name, { ports }]: NamedService): readonly Published[] =>
   ports.flatMap(({ host_ip: host, published = [], target }) =>
     published.map((port, place) => ({
-      host: host === 'localhost' ? loopback : host,
+      host: hostName(parseHost(host) ?? host),
       ...{ port, service: name, target: target[place] ?? port },
     })),
   );
@@ -45,6 +46,6 @@ function problemOf(
   if (port < firstPort)
     return `, which the rule "free port" refuses: expected ${firstPort} or more`;
   if (takenPorts.has(port)) return ', which the rule "free port" refuses: the cluster has it';
-  if (host === loopback || addresses.includes(host)) return undefined;
+  if ([loopback, ...addresses].map(canonicalHost).includes(canonicalHost(host))) return undefined;
   return ` on ${host}, which the rule "loopback" refuses: expected ${loopback}`;
 }

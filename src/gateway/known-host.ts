@@ -1,5 +1,5 @@
 import { isIP, isIPv4, isIPv6 } from 'node:net';
-import { isLoopback } from '../addresses.ts';
+import { isLoopback, isWildcard, parseGatewayUrl, parseHost } from '../addresses.ts';
 
 const hostHeader = /^(?:\[([0-9A-Fa-f:.]+)\]|([^[\]:@/\\?#\s]+))(?::\d{1,5})?$/;
 
@@ -22,7 +22,7 @@ const withoutDot = (name: string): string => name.toLowerCase().replace(/\.$/, '
 /** A warning for whoever listens where others can reach it; undefined on the loopback. */
 export function exposureOf(host: string): string | undefined {
   if (isLoopback(host)) return undefined;
-  const where = host === '0.0.0.0' || host === '::' ? 'all addresses of this machine' : host;
+  const where = isWildcard(host) ? 'all addresses of this machine' : host;
   return (
     `listens on ${where}: whoever reaches the port can read and change everything, members ` +
     'included, for there are no passwords yet; keep it in a trusted network, or on 127.0.0.1'
@@ -31,4 +31,10 @@ export function exposureOf(host: string): string | undefined {
 
 /** Names that are no addresses: under them the client server was told to be reached. */
 export const namesIn = (hosts: readonly string[]): string[] =>
-  hosts.filter(host => isIP(host) === 0);
+  hosts.flatMap(host => parseAllowedHost(host) ?? []).filter(host => isIP(host) === 0);
+
+/** Extracts the host from a host name, address or URL. Returns undefined for other input. */
+export function parseAllowedHost(text: string): string | undefined {
+  const url = parseGatewayUrl(text);
+  return parseHost(text) ?? (url === undefined ? undefined : parseHost(new URL(url).hostname));
+}

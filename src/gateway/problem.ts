@@ -22,6 +22,7 @@ export const requestProblems = {
   batchNotFound: { status: 404, title: 'No such batch' },
   keyNotFound: { status: 404, title: 'No such key' },
   stillThere: { status: 409, title: 'The data directory is still in use' },
+  notMember: { status: 503, title: 'Not a cluster member' },
   alreadyMember: { status: 409, title: 'A member already' },
   lockHeld: { status: 409, title: 'Lock held by another' },
   staleToken: { status: 409, title: 'Fencing token is not the present one' },

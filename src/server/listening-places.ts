@@ -1,4 +1,4 @@
-import { addressText, type Endpoint, parseAddress } from '../addresses.ts';
+import { type Endpoint, formatAddress, parseAddress } from '../addresses.ts';
 import type { View } from '../consensus/protocol.ts';
 import type { NodeId } from '../consensus/types.ts';
 import type { EventLog } from '../logging/event-log.ts';
@@ -28,13 +28,14 @@ export class ListeningPlaces {
 
   start(view: View, grpc: GrpcServer, endpoint: Endpoint): void {
     this.#grpc = grpc;
-    this.#open.add(addressText(endpoint));
+    this.#open.add(formatAddress(endpoint));
     this.follow(view);
   }
 
   /** To be called whenever the configuration has changed. */
   follow(view: View): void {
-    const address = movedAddress(view, this.#self);
+    const moved = movedAddress(view, this.#self);
+    const address = moved === undefined ? undefined : formatAddress(parseAddress(moved));
     if (this.#grpc === undefined || address === undefined || address === this.#wanted) return;
     this.#wanted = address;
     // Somebody may be sent back to where it has not left yet.

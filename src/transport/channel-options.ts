@@ -1,5 +1,5 @@
 import type { ChannelOptions } from '@grpc/grpc-js';
-import { type Endpoint, hostName } from '../addresses.ts';
+import { type Endpoint, formatAddress, hostName, parseHost } from '../addresses.ts';
 import { mebibyte } from '../words.ts';
 
 /** Larger than any batch of the protocol with its envelope; the gateway's limits are far below. */
@@ -47,7 +47,5 @@ export const serverOptions: ChannelOptions = {
   'grpc.max_send_message_length': messageMaxBytes,
 };
 
-export const addressOf = ({ host, port }: Endpoint): string => {
-  const name = hostName(host);
-  return name.includes(':') ? `[${name}]:${port}` : `${name}:${port}`;
-};
+export const addressOf = ({ host, port }: Endpoint): string =>
+  formatAddress({ host: hostName(parseHost(host) ?? host), port });

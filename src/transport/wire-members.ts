@@ -1,4 +1,4 @@
-import { problemOfAddress } from '../addresses.ts';
+import { normalizeAddress, problemOfAddress } from '../addresses.ts';
 import { serverName } from '../config/server-name.ts';
 import type { MemberChange } from '../words.ts';
 import type {
@@ -11,7 +11,7 @@ export function writeMemberChange(change: MemberChange): WireChange {
   const { id } = change;
   switch (change.type) {
     case 'put':
-      return { id, putAddress: change.address };
+      return { id, putAddress: normalizeAddress(change.address) };
     case 'remove':
       return { id, remove: true };
     case 'replace':
@@ -25,7 +25,7 @@ export function readMemberChange(wire: WireChangeRead): MemberChange {
     const address = wire.putAddress ?? '';
     const problem = problemOfAddress(address);
     if (problem !== undefined) throw new MalformedMessage(`${id}: ${problem}`);
-    return { type: 'put', id, address };
+    return { type: 'put', id, address: normalizeAddress(address) };
   }
   if (wire.change === 'remove' && wire.remove === true) return { type: 'remove', id };
   if (wire.change !== 'replaceDirectoryId') {

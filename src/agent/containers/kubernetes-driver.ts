@@ -1,4 +1,5 @@
 import { z } from 'zod';
+import { formatAddress } from '../../addresses.ts';
 import type { Driver, Running, Start, Work } from '../driver.ts';
 import { CommandedInstance, type Sight } from './commanded-instance.ts';
 import { nameFor } from './container-labels.ts';
@@ -112,7 +113,11 @@ async function follow({ metadata, spec }: KubernetesDeployment): Promise<Command
   };
   const [host] = await hostsOf(start);
   const addresses = spec.template.spec.containers.flatMap(({ name: service, ports }) =>
-    ports.map(({ containerPort: port }) => ({ service, port, address: `${host}:${port}` })),
+    ports.map(({ containerPort: port }) => ({
+      service,
+      port,
+      address: formatAddress({ host: String(host), port }),
+    })),
   );
   const hasMoved = async (): Promise<boolean> => {
     const hosts = addresses.length === 0 ? [] : await hostsOf(start);

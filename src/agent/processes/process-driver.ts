@@ -3,6 +3,7 @@ import { once } from 'node:events';
 import { accessSync, closeSync, constants, existsSync, mkdirSync, openSync } from 'node:fs';
 import { release, type } from 'node:os';
 import { delimiter, join, relative } from 'node:path';
+import { parseAddress } from '../../addresses.ts';
 import { namedCommand } from '../allow-list.ts';
 import type { Driver, Running, Start, Work } from '../driver.ts';
 import { discard } from '../outputs/discard.ts';
@@ -193,7 +194,7 @@ type PlannedUnit = {
   readonly lasting: string[];
 };
 
-const portOf = ({ address }: Running['addresses'][number]): number => Number(address.split(':')[1]);
+const portOf = ({ address }: Running['addresses'][number]): number => parseAddress(address).port;
 
 /** Services of a unit find each other: `ADDRESS_DB` is where the first port of `db` is. */
 const addressesFor = (places: PlannedUnit['places']): Readonly<Record<string, string>> =>

@@ -1,6 +1,7 @@
 import { once } from 'node:events';
 import { connect, type Socket } from 'node:net';
 import { setTimeout as wait } from 'node:timers/promises';
+import { parseAddress } from '../../addresses.ts';
 
 const connectMaxMs = 1000;
 /**
@@ -11,8 +12,7 @@ export const connectionLastsMs = 100;
 
 /** Resolves with '' when somebody listens there, and stays for so long, else with what is wrong. */
 export async function takesConnection(address: string, lastsMs: number): Promise<string> {
-  const [host = '', port] = address.split(':');
-  const socket = connect({ host, port: Number(port), timeout: connectMaxMs });
+  const socket = connect({ ...parseAddress(address), timeout: connectMaxMs });
   const refuse = async (event: string, message: string): Promise<never> => {
     await once(socket, event);
     throw new Error(message);

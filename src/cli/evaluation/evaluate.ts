@@ -1,4 +1,4 @@
-import { cpSync, existsSync, mkdirSync, rmSync } from 'node:fs';
+import { cpSync, existsSync, mkdirSync, mkdtempSync, rmSync } from 'node:fs';
 import { join, resolve } from 'node:path';
 import { Presets, SingleBar } from 'cli-progress';
 import { print } from '../printed.ts';
@@ -60,8 +60,15 @@ export async function evaluate({ title, trials, servers, results }: Evaluation):
 /** One for each evaluation. */
 export function newFolder(results: string): string {
   const folder = resolve(results, new Date().toISOString().replaceAll(':', '-').slice(0, 19));
-  mkdirSync(folder, { recursive: true });
-  return folder;
+  mkdirSync(resolve(results), { recursive: true });
+  try {
+    mkdirSync(folder);
+    return folder;
+  } catch (error) {
+    if ((error as NodeJS.ErrnoException).code !== 'EEXIST') throw error;
+    // Another evaluation started in the same second.
+    return mkdtempSync(`${folder}-`);
+  }
 }
 
 async function runTrial(

@@ -5,10 +5,9 @@ import { join } from 'node:path';
 import { setTimeout as wait } from 'node:timers/promises';
 import { connect } from '../../client/index.ts';
 import { StartupError } from '../../errors/startup-error.ts';
-import { nextFreePort } from '../next-free-port.ts';
 import { mainPath, nodeFlags } from '../program.ts';
+import { PortReservations } from './port-reservations.ts';
 
-const firstPort = 51_051;
 const patienceMs = 30_000;
 const pollMs = 50;
 
@@ -20,6 +19,7 @@ export class TrialServers {
   readonly configuration: string;
   readonly client: Client;
   readonly #folder: string;
+  readonly #ports: PortReservations;
   readonly #environment: NodeJS.ProcessEnv;
   readonly #children = new Map<string, ChildProcess>();
   /** Their ports for HTTP, where they have one. */
@@ -42,25 +42,33 @@ export class TrialServers {
     const { folder, count, environment, settings, hasDoors = false } = options;
     mkdirSync(folder, { recursive: true });
     const nodes: Record<string, { readonly host: string; readonly port: number }> = {};
-    let port = firstPort;
+    const ports = new PortReservations();
     for (let place = 0; place < count; place += 1) {
-      port = await nextFreePort('127.0.0.1', port);
-      nodes[`n${place}`] = { host: '127.0.0.1', port };
-      port += 1;
+      nodes[`n${place}`] = { host: '127.0.0.1', port: await ports.reserve() };
     }
     const configuration = join(folder, 'cluster-configuration.json');
     writeFileSync(configuration, JSON.stringify({ ...settings, nodes }, null, 2));
-    const servers = new TrialServers(folder, configuration, environment);
-    for (const id of Object.keys(nodes)) {
-      if (hasDoors) port = (await nextFreePort('127.0.0.1', port)) + 1;
-      if (hasDoors) servers.#doors.set(id, port - 1);
-      servers.#startServer(id);
+    const servers = new TrialServers(folder, configuration, environment, ports);
+    try {
+      for (const id of Object.keys(nodes)) {
+        if (hasDoors) servers.#doors.set(id, await ports.reserve());
+        servers.#startServer(id);
+      }
+      await servers.leader();
+    } catch (error) {
+      await servers.stop();
+      throw error;
     }
-    await servers.leader();
     return servers;
   }
 
-  private constructor(folder: string, configuration: string, environment: NodeJS.ProcessEnv) {
+  private constructor(
+    folder: string,
+    configuration: string,
+    environment: NodeJS.ProcessEnv,
+    ports: PortReservations,
+  ) {
+    this.#ports = ports;
     this.#folder = folder;
     this.#environment = environment;
     this.configuration = configuration;
@@ -132,6 +140,7 @@ export class TrialServers {
         await ended;
       }),
     );
+    this.#ports.close();
   }
 
   async #describeAll() {

@@ -1,7 +1,7 @@
 import { viewCluster } from '../../client/cluster-view.ts';
-import { ClusterError } from '../../errors/cluster-error.ts';
 import type { GatewayContext } from '../context.ts';
 import type { Exchange } from '../exchange.ts';
+import { assertReady } from '../readiness.ts';
 import { type Route, route } from '../route.ts';
 
 /** For those who watch: is the process alive, can it serve, what are its figures. */
@@ -26,8 +26,9 @@ export const healthRoutes: readonly Route[] = [
 ];
 
 /** Ready is who can serve: as /v1/cluster says, and for its reason. */
-async function showReadiness(ctx: Exchange, { client }: GatewayContext): Promise<void> {
-  const { health, reason, survives, leader } = await viewCluster(client);
-  if (health === 'RED') throw new ClusterError('noLeader', reason);
+async function showReadiness(ctx: Exchange, { client, ownServer }: GatewayContext): Promise<void> {
+  const view = await viewCluster(client);
+  assertReady(view, ownServer);
+  const { health, reason, survives, leader } = view;
   ctx.body = { status: 'ready', health, reason, survives, leader };
 }
