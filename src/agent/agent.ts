@@ -1,3 +1,4 @@
+import { textOf } from '../codec/byte-string.ts';
 import type { QueryAnswer } from '../machines/machines.ts';
 import type { InstanceState } from '../machines/services/instance.ts';
 import type { Driver } from './driver.ts';
@@ -320,7 +321,7 @@ export class Agent {
     if (isBusy || isSilent || leftMs < leaseMinMs) return;
     if (mayOverlap) this.#remember({ overlapping: [...this.#overlapping, keyOf(id, epoch)] });
     const task = this.#add({ instance: id, epoch }, mayOverlap);
-    const work = { instance: id, epoch, deployment, unit, replica, content };
+    const work = { instance: id, epoch, deployment, unit, replica, content: textOf(content) };
     task.start(driver, work).catch(() => undefined);
   }
 

@@ -1,6 +1,7 @@
 import { writeSync } from 'node:fs';
 import { ClusterError } from '../errors/cluster-error.ts';
 import { StartupError } from '../errors/startup-error.ts';
+import { escapeMultiline } from '../events/control-characters.ts';
 import { RequestProblem } from '../gateway/problem.ts';
 
 /**
@@ -10,7 +11,7 @@ import { RequestProblem } from '../gateway/problem.ts';
 export function fail(error: unknown): never {
   const text = isWorded(error) ? error.message : describeBug(error);
   try {
-    writeSync(process.stderr.fd, `gossip-raft: ${text}\n`);
+    writeSync(process.stderr.fd, `gossip-raft: ${escapeMultiline(text)}\n`);
   } catch {
     // Nobody reads it.
   }

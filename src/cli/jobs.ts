@@ -1,4 +1,4 @@
-import { text as textIn } from 'node:stream/consumers';
+import { buffer } from 'node:stream/consumers';
 import type { ClusterClient } from '../client/cluster-client.ts';
 import type { Read } from '../client/query.ts';
 import { RestingJobs } from '../client/resting-jobs.ts';
@@ -12,7 +12,8 @@ import { type JobState, jobStates } from '../machines/jobs/job.ts';
 import type { JobPlace } from '../machines/jobs/queue-lines.ts';
 import type { QueryFields } from '../machines/machines.ts';
 import { done } from './one-operation.ts';
-import { jsonOf, print } from './printed.ts';
+import { jsonOf, print, printRow } from './printed.ts';
+import { decodeUtf8 } from './read-text.ts';
 import { commandTimeoutMs, withClient } from './with-client.ts';
 
 type Options = { readonly config: string };
@@ -41,7 +42,10 @@ export const addJob = (
   { type, wait = false, ...options }: AddOptions,
 ): Promise<void> =>
   withClient(options, async client => {
-    const text = given === undefined || given === '-' ? await textIn(process.stdin) : given;
+    const text =
+      given === undefined || given === '-'
+        ? decodeUtf8(await buffer(process.stdin), 'the payload')
+        : given;
     const payload = jsonOf(text, 'the payload');
     const body = { ...jobOptionsOf(options), queue, type, payload };
     // The payload keeps its digits.
@@ -62,7 +66,8 @@ async function untilAtRest(client: ClusterClient, id: string): Promise<void> {
 async function textOfJob(client: ClusterClient, id: string): Promise<string> {
   const { answer } = await client.query('jobs.get', { id }, byLease, commandTimeoutMs);
   if (answer.found === undefined) throw jobNotFound(id);
-  return wholeJobText(answer.found);
+  // In JSON a raw carriage return is white space; escaping it would make the output invalid.
+  return wholeJobText(answer.found).replaceAll('\r', '');
 }
 
 function jobOptionsOf({
@@ -110,7 +115,7 @@ export const listJobs = ({ queue, state, type, worker, ...options }: ListOptions
       );
       for (const job of page.answer.jobs.map(listedJob)) {
         const { id, attempt, max_attempts: max } = job;
-        print([id, job.queue, job.type, job.state, `${attempt}/${max}`].join('\t'));
+        printRow(id, job.queue, job.type, job.state, `${attempt}/${max}`);
       }
       from = page.answer.next;
     }

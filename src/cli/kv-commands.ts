@@ -1,4 +1,5 @@
 import type { KeyRangeChoice, TextKeys } from '../client/text-keys.ts';
+import { hasControls } from '../events/control-characters.ts';
 import { quoted } from '../events/quoted-words.ts';
 import { type FlagKinds, type Flags, splitFlags, WrongUsage } from './kv-flags.ts';
 
@@ -110,7 +111,7 @@ const kvCommands: Readonly<Record<string, KvCommand>> = {
     help: 'lists the keys with a prefix, or all',
     words: { min: 0, max: 1 },
     flags: {},
-    run: async (keys, [prefix = '']) => (await keys.list(prefix)).join('\n'),
+    run: async (keys, [prefix = '']) => (await keys.list(prefix)).map(formatKey).join('\n'),
   }),
   LIST: command({
     usage: 'LIST [--prefix PREFIX | --start KEY --end KEY] [flags]',
@@ -141,6 +142,9 @@ const kvCommands: Readonly<Record<string, KvCommand>> = {
   }),
 };
 
+/** A key alone on its line needs quotes only if it contains control characters. */
+const formatKey = (key: string): string => (hasControls(key) ? quoted(key) : key);
+
 /** Keys and values as `SET` takes them. */
 async function list(keys: TextKeys, flags: Flags<typeof listFlags>): Promise<string> {
   const isBare = flags['keys-only'] ?? false;
@@ -163,7 +167,7 @@ async function list(keys: TextKeys, flags: Flags<typeof listFlags>): Promise<str
     throw new WrongUsage('there are more than can be sorted into one answer: lower the --limit');
   }
   return items
-    .map(({ key, value }) => (isBare ? key : `${quoted(key)} ${quoted(value ?? '')}`))
+    .map(({ key, value }) => (isBare ? formatKey(key) : `${quoted(key)} ${quoted(value ?? '')}`))
     .join('\n');
 }
 

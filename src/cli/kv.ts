@@ -4,6 +4,7 @@ import { clientOf } from '../client/client-of.ts';
 import { TextKeys, UnfitKey } from '../client/text-keys.ts';
 import { loadConfiguration } from '../config/load-configuration.ts';
 import { ClusterError } from '../errors/cluster-error.ts';
+import { escapeMultiline } from '../events/control-characters.ts';
 import { UnfinishedLine, wordsOf } from '../events/quoted-words.ts';
 import { runKvCommand } from './kv-commands.ts';
 import { WrongUsage } from './kv-flags.ts';
@@ -50,7 +51,9 @@ async function runLines(keys: TextKeys): Promise<void> {
 /** Prints the answer; or the one sentence that says what is wrong, which is returned. */
 async function tellResult(run: () => Promise<string>): Promise<Error | undefined> {
   try {
-    process.stdout.write(`${await run()}\n`);
+    const output = await run();
+    // A script that reads a value through a pipe needs it unchanged.
+    process.stdout.write(`${process.stdout.isTTY ? escapeMultiline(output) : output}\n`);
     return undefined;
   } catch (error) {
     const isExpected =

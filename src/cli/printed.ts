@@ -1,9 +1,14 @@
 import { StartupError } from '../errors/startup-error.ts';
+import { escapeControls, escapeMultiline } from '../events/control-characters.ts';
 
 /** One line for people and programs. */
 export const print = (line: string): void => {
-  process.stdout.write(`${line}\n`);
+  process.stdout.write(`${escapeMultiline(line)}\n`);
 };
+
+/** Prints one row of a listing. Tabs and line breaks within a column are escaped. */
+export const printRow = (...columns: readonly string[]): void =>
+  print(columns.map(escapeControls).join('\t').trimEnd());
 
 /** What somebody has typed as JSON; one sentence when it is none. */
 export function jsonOf(text: string, what: string): unknown {

@@ -1,6 +1,6 @@
 import type { WrittenSettings } from '../gateway/queue-settings.ts';
 import { Queue } from '../jobs/queue.ts';
-import { jsonOf, print } from './printed.ts';
+import { jsonOf, print, printRow } from './printed.ts';
 import { commandTimeoutMs, withClient } from './with-client.ts';
 
 type Options = { readonly config: string };
@@ -14,7 +14,7 @@ export const listQueues = (options: Options): Promise<void> =>
     for (const { name, counts, settings } of answer.queues) {
       const some = Object.entries(counts).filter(([, count]) => count > 0);
       const told = some.map(([state, count]) => `${count} ${state}`).join(', ') || 'empty';
-      print(`${name}\t${told}${settings?.isPaused === true ? ', paused' : ''}`);
+      printRow(name, `${told}${settings?.isPaused === true ? ', paused' : ''}`);
     }
   });
 

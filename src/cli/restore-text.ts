@@ -8,6 +8,7 @@ import { keyRange } from '../machines/keys/key-range.ts';
 import type { Transaction } from '../machines/transaction.ts';
 import { snapshotWord } from '../server/text-records.ts';
 import { prepareReplay } from './prepare-replay.ts';
+import { decodeUtf8 } from './read-text.ts';
 import { withClient } from './with-client.ts';
 
 const timeoutMs = 30_000;
@@ -70,8 +71,9 @@ function readCommands(path: string): Transaction[] {
 
 function textOf(path: string): string {
   try {
-    return readFileSync(path, 'utf8');
+    return decodeUtf8(readFileSync(path), path);
   } catch (error) {
+    if (error instanceof StartupError) throw error;
     const { code } = error as NodeJS.ErrnoException;
     throw new StartupError(`${path} cannot be read (${code}); name a logs.txt of a server`);
   }

@@ -1,5 +1,6 @@
 import type { Read } from '../client/query.ts';
 import { StartupError } from '../errors/startup-error.ts';
+import { escapeControls } from '../events/control-characters.ts';
 import { scheduleText } from '../gateway/schedule-body.ts';
 import { putScheduleOf, scheduleShape } from '../gateway/schedule-fields.ts';
 import { shapedBy } from '../gateway/shaped-by.ts';
@@ -51,5 +52,5 @@ function lineOf(scheduled: Scheduled): string {
   const { id, next_at: nextAt, fires } = JSON.parse(scheduleText(scheduled));
   const [last] = fires as readonly { readonly at: string; readonly job: string | null }[];
   const before = last === undefined ? 'never yet' : `last ${last.at} (${last.job ?? 'left out'})`;
-  return `${id}\tnext ${nextAt ?? 'never'}\t${before}`;
+  return [id, `next ${nextAt ?? 'never'}`, before].map(escapeControls).join('\t');
 }

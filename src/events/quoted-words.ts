@@ -1,3 +1,5 @@
+import { escapeControls, hasControls } from './control-characters.ts';
+
 /** A line that cannot be split into words; the message says why. */
 export class UnfinishedLine extends Error {
   override readonly name = 'UnfinishedLine';
@@ -9,7 +11,7 @@ const escapes: Readonly<Record<string, string>> = { n: '\n', r: '\r', t: '\t' };
 /**
  * The words of a line: separated by blanks, with quotes around those that hold blanks themselves.
  * A backslash takes the next character as it is, and makes line breaks and tabs of n, r and t; not
- * within single quotes.
+ * within single quotes. `\u001b` is the character with that code, as in JSON.
  */
 export function wordsOf(line: string): string[] {
   const text = line.trim();
@@ -27,15 +29,19 @@ export function wordsOf(line: string): string[] {
 }
 
 const unescaped = (text: string): string =>
-  text.replaceAll(/\\(.)/gs, (_, character: string) => escapes[character] ?? character);
+  text.replaceAll(/\\(u[\da-fA-F]{4}|.)/gs, (_, name: string) =>
+    name.length === 1
+      ? (escapes[name] ?? name)
+      : String.fromCharCode(Number.parseInt(name.slice(1), 16)),
+  );
 
 /** The word as `wordsOf` reads it, in one line. */
 export function quoted(word: string): string {
-  if (/^[^\s"'\\]+$/.test(word)) return word;
+  if (/^[^\s"'\\]+$/.test(word) && !hasControls(word)) return word;
   // One character after the other: four times as fast as a pattern with a function.
   let text = word.replaceAll('\\', '\\\\').replaceAll('"', '\\"');
   for (const [name, character] of Object.entries(escapes)) {
     text = text.replaceAll(character, `\\${name}`);
   }
-  return `"${text}"`;
+  return `"${escapeControls(text)}"`;
 }

@@ -4,6 +4,7 @@ import pc from 'picocolors';
 import { createLogger, format, type Logger, transports } from 'winston';
 import { StartupError } from '../errors/startup-error.ts';
 import type { ClusterEvent } from '../events/cluster-event.ts';
+import { escapeControls, escapeMultiline } from '../events/control-characters.ts';
 import { type Level, sentenceFor } from '../events/sentences.ts';
 import { makeFolder } from '../storage/make-folder.ts';
 import { mebibyte } from '../words.ts';
@@ -152,7 +153,9 @@ const colors: Readonly<Record<string, (text: string) => string>> = {
 function createEventLogger({ name, format: lineFormat, file }: EventLogOptions): Logger {
   const line = (paint: boolean) =>
     format.printf(({ timestamp, level, message }) => {
-      const text = `${timestamp} ${level.padEnd(5)} ${name}  ${message}`;
+      // Errors carry stack traces, which keep their line breaks.
+      const sanitize = level === 'error' ? escapeMultiline : escapeControls;
+      const text = `${timestamp} ${level.padEnd(5)} ${name}  ${sanitize(String(message))}`;
       return paint ? (colors[level]?.(text) ?? text) : text;
     });
   const json = format.printf(({ timestamp, level, message }) =>

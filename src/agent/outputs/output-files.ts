@@ -63,7 +63,14 @@ export const formerFilesOf = (path: string): string[] =>
 
 /** The last lines, for whoever wants to know why it has ended. */
 export const lastLines = (path: string): string =>
-  readEnd(path, tailBytes).toString().trimEnd().split('\n').slice(-tailLines).join('\n');
+  readEnd(path, tailBytes)
+    .toString()
+    // The tail may begin in the middle of a character.
+    .replace(/^\uFFFD+/, '')
+    .trimEnd()
+    .split('\n')
+    .slice(-tailLines)
+    .join('\n');
 
 /** At most the last so many bytes; none when there is no such file. */
 export const readEnd = (path: string, maxBytes: number): Buffer =>

@@ -63,10 +63,17 @@ export class OutputReader {
   #linesOf(bytes: Buffer): string[] {
     const all = Buffer.concat([this.#rest, bytes]);
     const isLong = all.length - all.lastIndexOf(newline) > lineMaxBytes;
-    const end = isLong ? all.length : all.lastIndexOf(newline) + 1;
+    const end = isLong ? completeLength(all) : all.lastIndexOf(newline) + 1;
     this.#rest = all.subarray(end);
     return end === 0 ? [] : all.toString('utf8', 0, end).replace(/\n$/, '').split('\n');
   }
+}
+
+/** The length of `bytes` without an incomplete UTF-8 character at the end. */
+function completeLength(bytes: Buffer): number {
+  // The smallest lead bytes of characters longer than one, two and three bytes.
+  const index = [0xc0, 0xe0, 0xf0].findIndex((lead, back) => (bytes.at(-1 - back) ?? 0) >= lead);
+  return bytes.length - (index + 1);
 }
 
 const inodeOf = (path: string): number | undefined =>
