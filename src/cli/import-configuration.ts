@@ -14,9 +14,11 @@ export function importConfiguration(
   files: readonly string[],
   { config }: { readonly config: string },
 ): void {
-  const joined = joinXmlConfigurations(
-    files.map(file => readXmlConfiguration(file, readText(file))),
-  );
+  const parsed = files.map(file => readXmlConfiguration(file, readText(file)));
+  for (const warning of parsed.flatMap(({ warnings }) => warnings)) {
+    process.stderr.write(`${warning}\n`);
+  }
+  const joined = joinXmlConfigurations(parsed);
   completed(joined, files);
   const path = resolve(config);
   try {

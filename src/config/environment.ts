@@ -1,10 +1,10 @@
-import { existsSync, readFileSync } from 'node:fs';
 import { networkInterfaces } from 'node:os';
 import { dirname, join, resolve } from 'node:path';
-import { parseEnv } from 'node:util';
 import { canonicalHost, parseHost } from '../addresses.ts';
+import { nearestName } from '../errors/nearest-name.ts';
 import { StartupError } from '../errors/startup-error.ts';
 import { type ClusterConfiguration, noWorkloads } from './cluster-configuration.ts';
+import { readEnvFile } from './env-file.ts';
 
 /*
  * What is said of a server beside its configuration, under the names of the course project: in the
@@ -23,6 +23,16 @@ export type ServerSettings = {
   /** How long each phase of a request takes is written down. */
   readonly hasTimes: boolean;
 };
+
+const settingNames = [
+  'LOG_PATH',
+  'DEBUG',
+  'NET_IFACE',
+  'TIME',
+  'RPC_PORT',
+  'GATEWAY_PORT',
+  'GOSSIP_RAFT_WORKLOADS',
+] as const;
 
 type Environment = NodeJS.Dict<string>;
 
@@ -66,18 +76,21 @@ const toPlayWith: typeof noWorkloads = {
 };
 
 type Read = <Value>(
-  name: string,
+  name: (typeof settingNames)[number],
   parse: (text: string) => Value | undefined,
   expected: string,
 ) => Value | undefined;
 
 function readerFor(path: string, environment: Environment): Read {
   const file = join(dirname(path), '.env');
-  const written = existsSync(file) ? readFile(file) : {};
+  const written = Object.fromEntries(readEnvFile(file));
   return (name, parse, expected) => {
     // What is set to nothing is not set.
     const isHere = (environment[name] ?? '') !== '';
     const text = (isHere ? environment : written)[name] ?? '';
+    if (!isHere && text.includes('\uFFFD')) {
+      throw new StartupError(`${file}: ${name} is not valid UTF-8; save the file as UTF-8`);
+    }
     const value = text === '' ? undefined : parse(text);
     if (text === '' || value !== undefined) return value;
     const where = isHere ? 'the environment' : file;
@@ -85,13 +98,31 @@ function readerFor(path: string, environment: Environment): Read {
   };
 }
 
-function readFile(file: string): Environment {
-  try {
-    return parseEnv(readFileSync(file, 'utf8'));
-  } catch (error) {
-    const { code } = error as NodeJS.ErrnoException;
-    throw new StartupError(`${file} cannot be read (${code}); correct it, or remove it`);
+/**
+ * Lines of `.env` that look like settings but do not have the effect they suggest. They are not
+ * errors because other programs may share the file: `DEBUG=express:*`, for example.
+ */
+export function findEnvWarnings(path: string): string[] {
+  const file = join(dirname(path), '.env');
+  return [...readEnvFile(file)].flatMap(([name, value]) => {
+    const warning = value === '' ? undefined : findWarning(name, value);
+    return warning === undefined ? [] : [`${file}: ${name} ${warning}`];
+  });
+}
+
+function findWarning(name: string, value: string): string | undefined {
+  const nearest = nearestName(name, settingNames);
+  if (nearest === undefined) {
+    const isOurs = /^(?:GOSSIP_)?RAFT_/.test(name);
+    return isOurs ? 'is not read from this file; set it in the environment' : undefined;
   }
+  if (nearest !== name) {
+    // Short names are close to unrelated ones: NAME and HOME to TIME.
+    const isTypo = nearest === name.toUpperCase() || nearest.includes('_');
+    return isTypo ? `is ignored; did you mean ${nearest}?` : undefined;
+  }
+  if (name === 'DEBUG' && flagOf(value) === undefined) return 'is ignored; expected 1 or 0';
+  return /^~|\$/.test(value) ? 'is used literally; ~ and $VARIABLE are not expanded' : undefined;
 }
 
 type Nodes = ClusterConfiguration['nodes'];
@@ -126,7 +157,7 @@ function portOf(text: string): number | undefined {
 }
 
 const flagOf = (text: string): boolean | undefined =>
-  ['1', 'true'].includes(text) || (['0', 'false'].includes(text) ? false : undefined);
+  /^(?:1|true)$/i.test(text) || (/^(?:0|false)$/i.test(text) ? false : undefined);
 
 function hostOf(text: string): string | undefined {
   const interfaces = networkInterfaces();

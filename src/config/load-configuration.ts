@@ -1,11 +1,13 @@
 import { createHash } from 'node:crypto';
 import { readFileSync, statSync } from 'node:fs';
 import { dirname, resolve } from 'node:path';
+import { z } from 'zod';
+import { assertArgument, stringSchema } from '../errors/arguments.ts';
 import { StartupError } from '../errors/startup-error.ts';
 import { mebibyte } from '../words.ts';
 import { type ClusterConfiguration, parseConfiguration } from './cluster-configuration.ts';
-import { withEnvironment } from './environment.ts';
-import { type JsonDocument, readJsonDocument, type TextPlace } from './json-document.ts';
+import { findEnvWarnings, withEnvironment } from './environment.ts';
+import { type JsonDocument, placeAt, readJsonDocument, type TextPlace } from './json-document.ts';
 import {
   completed,
   isXml,
@@ -34,7 +36,12 @@ const byteOrderMark = '\ufeff';
 export const loadConfiguration = (
   path: string,
   environment: NodeJS.Dict<string> = process.env,
-): LoadedConfiguration => withEnvironment(loadFile(path), path, environment);
+): LoadedConfiguration => {
+  assertArgument('loadConfiguration', 'path', stringSchema, path);
+  assertArgument('loadConfiguration', 'environment', z.object({}), environment);
+  const loaded = withEnvironment(loadFile(path), path, environment);
+  return { ...loaded, warnings: [...loaded.warnings, ...findEnvWarnings(path)] };
+};
 
 function loadFile(path: string): LoadedConfiguration {
   const text = readText(path);
@@ -60,7 +67,7 @@ function loadXml(path: string, text: string): LoadedConfiguration {
   const read = readXmlConfiguration(path, text);
   const configuration = completed(joinXmlConfigurations([read]), [path]);
   const dataRoot = resolve(dirname(path), configuration.dataDirectory);
-  return { ...configuration, path, dataRoot, warnings: [], ownServer: read.own.id };
+  return { ...configuration, path, dataRoot, warnings: read.warnings, ownServer: read.own.id };
 }
 
 const placeText = ({ line, column }: TextPlace): string => `line ${line}, column ${column}`;
@@ -116,6 +123,10 @@ function warningsOf(
   const count = Object.keys(nodes).length;
   if (text.startsWith(byteOrderMark)) {
     warn(undefined, 'it begins with a byte order mark, which is passed over; save it without one');
+  }
+  if (text.includes('\uFFFD')) {
+    const place = placeText(placeAt(text, text.indexOf('\uFFFD')));
+    warnings.push(`${path}: ${place}: invalid UTF-8 is read as U+FFFD; save the file as UTF-8`);
   }
   if (num_nodes !== undefined && num_nodes !== count) {
     const servers = count === 1 ? '1 server' : `${count} servers`;

@@ -7,6 +7,7 @@ import {
   parseAddress,
   problemOfAddress,
 } from '../addresses.ts';
+import { nearestName, suggestion } from '../errors/nearest-name.ts';
 import { StartupError } from '../errors/startup-error.ts';
 import {
   type ClusterConfiguration,
@@ -27,7 +28,19 @@ export type XmlConfiguration = {
   readonly own: Server;
   readonly peers: readonly Server[];
   readonly timing: TimingValues;
+  /** One for each ignored element. */
+  readonly warnings: readonly string[];
 };
+
+const rootElements = [
+  'MyID',
+  'ListenerAddress',
+  'Peers',
+  'Peer',
+  'ElectionTimeout',
+  'HeartbeatTimeout',
+  'CommitTimeout',
+];
 
 const nanosecondsPerMs = 1_000_000;
 const heartbeatsPerElection = 3;
@@ -47,6 +60,7 @@ type Element = { readonly [name: string]: readonly (string | Element)[] };
 
 /** Throws a StartupError that names the file and the element. */
 export function readXmlConfiguration(file: string, text: string): XmlConfiguration {
+  if (text.includes('\0')) throw new StartupError(`${file} is UTF-16; save it as UTF-8`);
   const validity = XMLValidator.validate(text);
   if (validity !== true) {
     const { line, col, msg } = validity.err;
@@ -60,13 +74,14 @@ export function readXmlConfiguration(file: string, text: string): XmlConfigurati
     throw new StartupError(`${file}: the element ClusterConfig is missing; is it the right file?`);
   }
   const read = new ElementReader(file, root as Element);
+  const warnings = read.checkNames(rootElements);
   const own = { id: read.id('MyID'), ...read.address('ListenerAddress') };
   const peers = read.peers().filter(peer => !isSame(peer, own));
   for (const [place, { id }] of [own, ...peers].entries()) {
     if ([own, ...peers].findIndex(one => one.id === id) === place) continue;
     throw read.problem('Peers', `the id ${id} is there twice, with other addresses`);
   }
-  return { file, own, peers, timing: read.timing() };
+  return { file, own, peers, timing: read.timing(), warnings };
 }
 
 const isSame = (one: Server, other: Server): boolean =>
@@ -107,13 +122,47 @@ class ElementReader {
 
   /** `<Peers><Peer>…</Peer></Peers>`, or one `<Peers>…</Peers>` for each of them. */
   peers(): readonly Server[] {
-    const lists = (this.#element['Peers'] ?? []).filter(list => typeof list === 'object');
-    const each = lists.flatMap(list => list['Peer'] ?? [list]);
+    const lists = (this.#element['Peers'] ?? []).filter(list => list !== '');
+    const each = [
+      ...lists.flatMap(list => this.#listPeers(list)),
+      ...(this.#element['Peer'] ?? []),
+    ];
     return each.map(peer => {
       if (typeof peer === 'string') throw this.problem('Peer', 'expected an ID and an Address');
       const reader = new ElementReader(this.#file, peer);
-      return { id: reader.id('ID'), ...reader.address('Address') };
+      const id = reader.id(reader.#chooseName('ID', 'PeerID'));
+      return { id, ...reader.address(reader.#chooseName('Address', 'PeerAddress')) };
     });
+  }
+
+  /**
+   * Returns a warning for each unknown child. Throws for one that looks like a peer list: ignoring
+   * it would make this server bootstrap a cluster of its own.
+   */
+  checkNames(known: readonly string[]): string[] {
+    const unknown = Object.keys(this.#element).filter(name => !known.includes(name));
+    const hasPeers = 'Peers' in this.#element || 'Peer' in this.#element;
+    return unknown.map(name => {
+      if (nearestName(name, ['Peers']) !== undefined || (!hasPeers && /^peer/i.test(name))) {
+        throw this.problem(name, 'unknown element, expected Peers');
+      }
+      return `${this.#file}: the unknown element ${name} is ignored${suggestion(name, known)}`;
+    });
+  }
+
+  #listPeers(list: string | Element): readonly (string | Element)[] {
+    if (typeof list === 'string') throw this.problem('Peers', 'expected Peer elements, not text');
+    const { Peer: peers, ...others } = list;
+    if (peers === undefined) return [list];
+    const other = Object.keys(others).find(name => name !== '#text');
+    if (other !== undefined) throw this.problem(other, 'unknown element in Peers, expected Peer');
+    return peers;
+  }
+
+  #chooseName(name: string, alias: string): string {
+    if (!(alias in this.#element)) return name;
+    if (name in this.#element) throw this.problem('Peer', `expected ${name} or ${alias}, not both`);
+    return alias;
   }
 
   /**

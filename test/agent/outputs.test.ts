@@ -151,3 +151,16 @@ test('of what has ended only the output stays, and nothing for a service of the 
   await driver.start({ ...workOf('fresh-3', 'web'), deployment: 'blog' }, wanted);
   t.false(existsSync(paths[1] ?? ''));
 });
+
+test('a reader splits an overlong line between characters', t => {
+  for (const missingBytes of [0, 1, 2, 3]) {
+    const path = join(folderFor(t), 'output.log');
+    const line = '😀'.repeat(20_000);
+    const bytes = Buffer.from(`${line}\n`);
+    const reader = new OutputReader(path);
+    appendFileSync(path, bytes.subarray(0, -1 - missingBytes));
+    const first = reader.more();
+    appendFileSync(path, bytes.subarray(-1 - missingBytes));
+    t.true([...first, ...reader.more()].join('') === line);
+  }
+});

@@ -1,4 +1,4 @@
-import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
+import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import test, { type ExecutionContext } from 'ava';
@@ -8,7 +8,7 @@ import { loadConfiguration } from '../../src/config/load-configuration.ts';
 const node = (port: number, host = 'localhost') => ({ host, port });
 
 /** A configuration with that file beside it; its path. */
-function fileBeside(t: ExecutionContext, written: string, fields: object = {}): string {
+function fileBeside(t: ExecutionContext, written: string | Buffer, fields: object = {}): string {
   const folder = mkdtempSync(join(tmpdir(), 'gossip-raft-env-'));
   t.teardown(() => rmSync(folder, { recursive: true }));
   const path = join(folder, 'cluster-configuration.json');
@@ -61,4 +61,54 @@ test('a wrong value has one sentence, with where it stands', t => {
   t.throws(() => serverSettings(path, { TIME: '1', NET_IFACE: 'no such' }), {
     message: /^the environment: NET_IFACE is "no such", expected an address/,
   });
+});
+
+test('.env settings apply regardless of byte order mark, spacing, comments and line endings', t => {
+  for (const content of [
+    '\ufeffTIME=1\n',
+    'DEBUG=0\n  # measure\nTIME=1\n',
+    'DEBUG=0\n  \nTIME=1\n',
+    'A=\r\nTIME=1\r\n',
+    'A=b\rTIME=1\r',
+    '\texport TIME = "1" # on',
+    "TIME='True'",
+    'TIME=0\nTIME=1#on',
+    'INHERITED\nTIME=1\nTIME',
+    'TIME=1\nKEY="first\nTIME=0\nlast"',
+    'A="a \\" b"\nTIME=1',
+    'A="C:\\a\\"\nTIME="1"',
+    Buffer.from('# grün\nTIME=1', 'latin1'),
+  ]) {
+    t.true(serverSettings(fileBeside(t, content), {}).hasTimes, JSON.stringify(content));
+  }
+  t.true(serverSettings(fileBeside(t, 'DEBUG=TRUE'), {}).isDebug);
+  t.is(serverSettings(fileBeside(t, 'LOG_PATH="/café #1"'), {}).logPath, '/café #1');
+});
+
+test('a .env file that cannot be parsed is refused with its line or encoding', t => {
+  for (const [content, message] of [
+    ['A=1\nTIME: 1', /\.env: line 2: expected NAME=value/],
+    ['A="open\nTIME=1', /\.env: line 1: /],
+    [Buffer.from('\ufeffTIME=1', 'utf16le'), /\.env is UTF-16/],
+    [Buffer.from('LOG_PATH=grün', 'latin1'), /\.env: LOG_PATH is not valid UTF-8/],
+  ] as const) {
+    t.throws(() => serverSettings(fileBeside(t, content), {}), { name: 'StartupError', message });
+  }
+});
+
+test('.env lines that only look like settings produce a warning', t => {
+  const warnings = (content: string) =>
+    loadConfiguration(fileBeside(t, content), {}).warnings.join();
+  t.regex(warnings('RPC_PROT=1'), /did you mean RPC_PORT/);
+  t.regex(warnings('time=1'), /did you mean TIME/);
+  t.regex(warnings('DEBUG=yes'), /DEBUG is ignored/);
+  t.regex(warnings('LOG_PATH=$HOME/log'), /not expanded/);
+  t.is(warnings('NAME=shop\nHOME=/srv\nTIME=1'), '');
+});
+
+test('a directory named .env is ignored', t => {
+  const path = fileBeside(t, '');
+  rmSync(join(path, '../.env'));
+  mkdirSync(join(path, '../.env'));
+  t.false(serverSettings(path, {}).hasTimes);
 });

@@ -96,3 +96,22 @@ test('files that contradict each other are refused', t => {
     t.throws(() => joined(fileOf(first), second(other)), { instanceOf: StartupError, message });
   }
 });
+
+test('a peer may use PeerID and PeerAddress, inside or outside of Peers', t => {
+  const second = '<PeerID>2</PeerID><PeerAddress>localhost:8082</PeerAddress>';
+  for (const Peers of [peersOf(second, peer(3)), `<Peer>${second}</Peer><Peer>${peer(3)}</Peer>`]) {
+    t.deepEqual(joined(fileOf({ Peers })), joined(fileOf()));
+  }
+  t.throws(() => read(fileOf({ Peers: peersOf(second + peer(3)) })), { message: /not both/ });
+});
+
+test('a misspelled peer list is refused instead of shrinking the cluster', t => {
+  for (const Peers of [
+    `<peers><Peer>${peer(2)}</Peer></peers>`,
+    `<Peers><Peer>${peer(2)}</Peer><peer>${peer(3)}</peer></Peers>`,
+    '<Peers>localhost:8082</Peers>',
+  ]) {
+    t.throws(() => read(fileOf({ Peers })), { instanceOf: StartupError, message: /expected Peer/ });
+  }
+  t.regex(read(fileOf({ Colour: 'blue' })).warnings.join(), /unknown element Colour is ignored/);
+});

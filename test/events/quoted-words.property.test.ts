@@ -24,3 +24,14 @@ test('what is quoted is read as it was', t => {
     }),
   );
 });
+
+test('quoted escapes control characters, and wordsOf restores them', t => {
+  const unit = fc.constantFrom(...'\0\n\r\t\x1b\x7f\x9b\u2028\u202e\\" é😀', 'u001b');
+  fc.assert(
+    fc.property(fc.string({ unit }), word => {
+      t.notRegex(quoted(word), /[\p{Cc}\u2028\u202e]/u);
+      t.deepEqual(wordsOf(quoted(word)), [word]);
+    }),
+    { seed: 1 },
+  );
+});
