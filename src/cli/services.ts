@@ -15,8 +15,8 @@ import type { QueryFields } from '../machines/machines.ts';
 import type { Instance } from '../machines/services/instance.ts';
 import { decisionEvent } from '../server/service-events.ts';
 import { done } from './one-operation.ts';
-import { print } from './printed.ts';
-import { readText } from './read-text.ts';
+import { print, printRow } from './printed.ts';
+import { readBytes } from './read-text.ts';
 import { commandTimeoutMs, withClient } from './with-client.ts';
 
 type Options = { readonly config: string };
@@ -33,14 +33,16 @@ function by(): string {
   }
 }
 
-const lineOf = ({ id, unit, node, state, message }: Instance): string =>
-  [unit, id, node ?? '-', state, textOf(message).split('\n')[0]].join('\t').trimEnd();
+function instanceColumns({ id, unit, node, state, message }: Instance): string[] {
+  const [summary] = textOf(message).split(/\r?\n/);
+  return [unit, id, node ?? '-', state, ...(summary ? [summary] : [])];
+}
 
 type DeployOptions = Options & { readonly plan?: boolean; readonly name?: string };
 
 /** `gossip-raft deploy FILE`: prints where each instance goes; with `plan`, where it would go. */
 export async function deploy(file: string, options: DeployOptions): Promise<void> {
-  const text = Buffer.from(readText(file));
+  const text = readBytes(file);
   const nameOf = (): string => options.name ?? parse(file).name;
   await withClient(options, async (client, { workloads }) => {
     const sender = { client, workloads, nameOf, by: by() };
@@ -56,9 +58,9 @@ async function printPlan(client: ClusterClient, wanted: Wanted): Promise<void> {
   const planned = await planDeployment(client, wanted, commandTimeoutMs);
   for (const { unit, from = '-', to = 'nowhere', why, scores } of planned.decisions) {
     const each = scores.map(one => `${one.node} ${one.score ?? one.why}`).join(', ');
-    print(`${unit}\t${from} -> ${to}\t${why}\t(${each})`);
+    printRow(unit, `${from} -> ${to}`, why, `(${each})`);
   }
-  for (const { unit, node = '-' } of planned.ends) print(`${unit}\t${node} -> ends`);
+  for (const { unit, node = '-' } of planned.ends) printRow(unit, `${node} -> ends`);
   if (!planned.isWhole) print('and so on');
   if (!planned.isChanged) print('nothing would change');
 }
@@ -75,7 +77,7 @@ export const listServices = (options: Options): Promise<void> =>
   withClient(options, async client => {
     const all = { node: undefined };
     const { answer } = await client.query('services.instances', all, byLease, commandTimeoutMs);
-    for (const one of answer.instances) print(`${one.deployment}\t${lineOf(one)}`);
+    for (const one of answer.instances) printRow(one.deployment, ...instanceColumns(one));
   });
 
 type LogOptions = Options & {
@@ -109,10 +111,10 @@ export const showService = (name: string, options: Options): Promise<void> =>
   withClient(options, async client => {
     const { answer } = await client.query('services.get', { name }, byLease, commandTimeoutMs);
     if (answer.found === undefined) throw new StartupError(`there is no deployment "${name}"`);
-    print(`${name}, by ${answer.found.by} at ${dateOf(answer.found.changedAtMs)}`);
+    printRow(`${name}, by ${answer.found.by} at ${dateOf(answer.found.changedAtMs)}`);
     for (const one of answer.instances) {
       const addresses = one.addresses.map(({ port, address }) => `${port} at ${address}`);
-      print([lineOf(one), ...addresses].join('\t'));
+      printRow(...instanceColumns(one), ...addresses);
       for (const line of textOf(one.message).split('\n').slice(1)) print(`  ${line}`);
     }
     const { nodes } = (await client.query('services.nodes', {}, byLease, commandTimeoutMs)).answer;
@@ -122,7 +124,7 @@ export const showService = (name: string, options: Options): Promise<void> =>
     const asked = { deployment: name, instance: undefined, limit: decisionsShown };
     const known = await client.query('services.decisions', asked, byLease, commandTimeoutMs);
     for (const decision of known.answer.decisions.toReversed()) {
-      print(`${dateOf(decision.atMs)}\t${sentenceFor(decisionEvent(decision)).text}`);
+      printRow(dateOf(decision.atMs), sentenceFor(decisionEvent(decision)).text);
     }
   });
 
@@ -170,7 +172,7 @@ export const listNodes = (options: Options): Promise<void> =>
     for (const { name, standing, isLost, isCordoned, isDraining } of answer.nodes) {
       const closed = isDraining ? 'draining' : isCordoned ? 'cordoned' : 'open';
       const drivers = standing?.drivers.join(', ') || 'no drivers';
-      print(`${name}\t${isLost ? 'lost' : closed}\tload ${standing?.level ?? '?'}\t${drivers}`);
+      printRow(name, isLost ? 'lost' : closed, `load ${standing?.level ?? '?'}`, drivers);
     }
   });
 

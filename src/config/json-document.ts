@@ -18,7 +18,12 @@ export type JsonDocument = {
 };
 export type ReadDocument =
   | ({ readonly type: 'read' } & JsonDocument)
-  | { readonly type: 'notJson'; readonly place: TextPlace; readonly problem: string };
+  | {
+      readonly type: 'notJson';
+      readonly place: TextPlace;
+      readonly problem: string;
+      readonly advice: string;
+    };
 
 /** Reads JSON, and keeps where everything stands. */
 export function readJsonDocument(text: string): ReadDocument {
@@ -60,7 +65,18 @@ function parsedValue(text: string): { readonly parsed: unknown } | undefined {
 function notJson(text: string, error: ParseError | undefined): ReadDocument {
   const words = error === undefined ? 'CannotBeRead' : printParseErrorCode(error.error);
   const problem = words.replaceAll(/(?<=.)[A-Z]/g, letter => ` ${letter}`).toLowerCase();
-  return { type: 'notJson', place: placeAt(text, error?.offset ?? 0), problem };
+  const offset = error?.offset ?? 0;
+  return { type: 'notJson', place: placeAt(text, offset), problem, advice: advise(text, offset) };
+}
+
+/** Names the common mistakes that the parser's error codes do not explain. */
+function advise(text: string, offset: number): string {
+  const [before, after] = [text.slice(0, offset).trimEnd(), text.slice(offset)];
+  if (text.trim() === '') return 'the file is empty; list the servers under "nodes"';
+  if (before.endsWith(',') && /^[}\]]/.test(after)) return 'remove the trailing comma';
+  if (/^(?:\/[/*]|#)/.test(after)) return 'remove the comment';
+  if (after.startsWith('```')) return 'remove the Markdown fence';
+  return /^['‘“„]/.test(after) ? 'use straight double quotes' : 'correct it';
 }
 
 /** Where the character is. */

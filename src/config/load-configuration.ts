@@ -76,7 +76,7 @@ function readJson(path: string, text: string): JsonDocument {
   const document = readJsonDocument(withoutMark(text));
   if (document.type === 'notJson') {
     const where = `${placeText(document.place)}: ${document.problem}`;
-    throw new StartupError(`${path} is not JSON (${where}); correct it`);
+    throw new StartupError(`${path} is not JSON (${where}); ${document.advice}`);
   }
   const [repeated] = document.repeated;
   if (repeated === undefined) return document;

@@ -41,6 +41,7 @@ services:
     ports: ["${port}:80"]
     stop_signal: SIGKILL
     mem_limit: 64m
+    environment: {WORD: café 日本}
     deploy: {update_config: {order: start-first}}
 `;
 
@@ -59,6 +60,8 @@ export const containerFleetCases: readonly ContainerCase[] = [
       await until('a container runs', async () => (await epochsIn(podman)).length === 1);
       t.log(`accepted to running: ${Math.round(performance.now() - acceptedAtMs)} ms`);
       let [one] = await fleet.areWell(1);
+      const container = (await podman.run('ps', '--quiet')).trim();
+      t.regex(await podman.run('inspect', container), /WORD=café 日本/);
       // There is nothing for them, and it is said.
       const visitors = new Visitors(port);
       await until('the port is served', () => visitors.last !== '');

@@ -1,0 +1,15 @@
+import test from 'ava';
+import { readJsonDocument } from '../../src/config/json-document.ts';
+
+test('readJsonDocument names the fix for common syntax mistakes', t => {
+  for (const [text, advice] of [
+    [' \n', /empty/],
+    ['{"a": 1,\n}', /trailing comma/],
+    ['// servers\n{}', /comment/],
+    ['```json\n{}\n```', /Markdown/],
+    ['{“a”: 1}', /double quotes/],
+  ] as const) {
+    const document = readJsonDocument(text);
+    t.regex(document.type === 'notJson' ? document.advice : '', advice);
+  }
+});
