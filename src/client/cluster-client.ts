@@ -3,6 +3,7 @@ import { unreachable } from '../assert.ts';
 import { memberOf } from '../consensus/quorum.ts';
 import type { Config, GossipEntry, Member } from '../consensus/types.ts';
 import { ClusterError } from '../errors/cluster-error.ts';
+import { parseQuotaError } from '../errors/quota-error.ts';
 import type { Idempotency } from '../machines/frame/command.ts';
 import type { QueryFields, QueryName, WatchName } from '../machines/machines.ts';
 import type { Transaction, TransactionResult } from '../machines/transaction.ts';
@@ -303,6 +304,8 @@ const descriptionOf = (description: Description): ServerDescription => ({
 });
 
 function transactAnswerOf({ result, leader, term, index }: CommandAnswer): TransactAnswer {
+  const quotaError = result.type === 'aborted' ? parseQuotaError(result.reason) : undefined;
+  if (quotaError !== undefined) throw quotaError;
   switch (result.type) {
     case 'done':
     case 'aborted':

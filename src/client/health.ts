@@ -1,5 +1,6 @@
 import { quorumSize } from '../consensus/quorum.ts';
 import type { MemberView } from './member-view.ts';
+import { quotaWarnings } from './memory-status.ts';
 
 /** GREEN: all is well. YELLOW: it serves, and something is missing. RED: it does not serve. */
 export type Health = 'GREEN' | 'YELLOW' | 'RED';
@@ -71,6 +72,7 @@ function troublesOf(member: MemberView, leader: string | undefined): string[] {
     ...(fact?.isDiskStalled === true ? ['has a disk that does not keep up'] : []),
     ...(member.isDiskFull ? ['has a full disk, and takes no writes as a leader'] : []),
     ...damageOf(member),
+    ...quotaWarnings(member.figures),
     ...(member.timingProblem === undefined ? [] : [member.timingProblem]),
   ];
   if (inWay.length > 0 || standing === 'voter') return inWay;

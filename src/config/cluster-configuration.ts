@@ -89,6 +89,9 @@ const withoutGaps = <T extends object>(values: T): { [Key in keyof T]?: NonNulla
     [Key in keyof T]?: NonNullable<T[Key]>;
   };
 
+/** A smaller quota could be filled by state that clients cannot delete. */
+export const memoryQuotaMinBytes = 16 * mebibyte;
+
 const limitsShape = z.strictObject(
   {
     /** Largest body of a request, before and after decompression. */
@@ -120,6 +123,14 @@ const limitsShape = z.strictObject(
     historyMaxHours: positive('hours').optional(),
     /** All jobs together, payloads and results included. The leader's counts. */
     jobsMaxBytes: positive('bytes').default(512 * mebibyte),
+    /**
+     * Memory quota for all replicated state; the smallest value among the members applies. Defaults
+     * to a quarter of the heap or an eighth of the container's memory, whichever is less.
+     */
+    memoryQuotaBytes: positive('bytes')
+      .min(memoryQuotaMinBytes, { error: 'expected at least 16 MiB' })
+      .max(mebibyte * mebibyte, { error: 'expected at most 1 TiB' })
+      .optional(),
     /** Connections to a client server at a time. */
     httpConnectionsMax: positive('connections').default(4096),
   },

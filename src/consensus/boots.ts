@@ -55,6 +55,7 @@ export function rememberedFact(
     firstIndex: noPosition.index,
     logGeneration: 0,
     commandLevel: 0,
+    memoryBudgetBytes: 0,
     configId: { term: 0 as Term, version: 0 },
     source: undefined,
     depth: 0,

@@ -106,6 +106,8 @@ export type Fact = {
 
   /** The highest level of commands that the owner understands in log entries. */
   readonly commandLevel: number;
+  /** The largest memory quota that the owner accepts; 0 if unknown. */
+  readonly memoryBudgetBytes: number;
   /** Of a fresh server: the configuration that waits for it. */
   readonly configId: ConfigId;
   readonly source: NodeId | undefined;

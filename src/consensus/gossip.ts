@@ -119,6 +119,7 @@ export function ownFact(
     firstIndex: (log.base.index + 1) as Fact['firstIndex'],
     logGeneration: log.generation,
     commandLevel: identity.commandLevel,
+    memoryBudgetBytes: identity.memoryBudgetBytes ?? 0,
     configId: replica.config?.id ?? replica.newcomer.awaitedIn,
     source: pull?.source,
     depth: pull?.path.length ?? 0,

@@ -21,6 +21,8 @@ export type Identity = {
   readonly membersHash: string;
   /** The highest level of commands that this server understands in log entries. */
   readonly commandLevel: number;
+  /** The largest memory quota that this server accepts. Without one, it proposes no quota. */
+  readonly memoryBudgetBytes?: number;
 };
 export type Timings = Timing & {
   /** Two clocks gain or lose at most this fraction against true time. */

@@ -93,6 +93,7 @@ const implausibleCounts = (fact: Fact): Claimed | undefined =>
   tooLarge('firstIndex', fact.firstIndex) ??
   tooLarge('logGeneration', fact.logGeneration) ??
   tooLarge('commandLevel', fact.commandLevel) ??
+  tooLarge('memoryBudgetBytes', fact.memoryBudgetBytes) ??
   tooLarge('configId.version', fact.configId.version) ??
   tooLarge('depth', fact.depth) ??
   tooLarge('pullerCount', fact.pullerCount) ??

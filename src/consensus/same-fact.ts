@@ -36,6 +36,7 @@ const isSameLog = (one: Fact, two: Fact): boolean =>
   one.firstIndex === two.firstIndex &&
   one.logGeneration === two.logGeneration &&
   one.commandLevel === two.commandLevel &&
+  one.memoryBudgetBytes === two.memoryBudgetBytes &&
   one.isDiskStalled === two.isDiskStalled &&
   one.isRecovering === two.isRecovering;
 

@@ -18,6 +18,7 @@ import { LevelRaiser } from './level-raiser.ts';
 import { NodeKeeper } from './node-keeper.ts';
 import { NodeLease } from './node-lease.ts';
 import { Queries } from './queries.ts';
+import { QuotaManager } from './quota-manager.ts';
 import { Requests } from './requests.ts';
 import { Scheduler } from './scheduler.ts';
 import { SnapshotIntake } from './snapshot-intake.ts';
@@ -185,7 +186,15 @@ export function createHost(options: HostOptions): CreatedHost {
   const scheduler = new Scheduler(context, options.calendar);
   const nodeLease = new NodeLease(context);
   const nodeKeeper = new NodeKeeper(context);
-  const duties = [leases, expiry, new LevelRaiser(context), dispatcher, scheduler, nodeKeeper];
+  const duties = [
+    leases,
+    expiry,
+    new LevelRaiser(context),
+    dispatcher,
+    scheduler,
+    nodeKeeper,
+    new QuotaManager(context),
+  ];
   return {
     ...context,
     queries: new Queries({ ...context, archive, leases, nodeLease, nodeKeeper }),

@@ -1,4 +1,5 @@
 import { encodeCommand } from '../machines/frame/command.ts';
+import { quotaShareBytes } from '../machines/frame/memory-usage.ts';
 import { nextDueMs } from '../machines/frame/replicated-state.ts';
 import { jobs } from '../machines/jobs/jobs.ts';
 import { type JobsState, jobsSlot } from '../machines/jobs/state.ts';
@@ -32,7 +33,7 @@ const atOnce = Number.NEGATIVE_INFINITY;
  */
 export class Expiry {
   readonly #context: HostContext;
-  readonly #settings: LeaderSettings;
+  readonly #configured: LeaderSettings;
   #timer:
     | { readonly dueMs: number; readonly term: number; readonly callOff: () => void }
     | undefined;
@@ -41,7 +42,19 @@ export class Expiry {
 
   constructor(context: HostContext, settings: LeaderSettings) {
     this.#context = context;
-    this.#settings = settings;
+    this.#configured = settings;
+  }
+
+  /** The configured limits, capped at their shares of the memory quota. */
+  get #settings(): LeaderSettings {
+    const { state } = this.#context.applyLoop;
+    const { history, idempotencyMaxBytes, jobsMaxBytes } = this.#configured;
+    const bytesMax = Math.min(history.bytesMax, quotaShareBytes(state, 'history'));
+    return {
+      history: { ...history, bytesMax },
+      idempotencyMaxBytes: Math.min(idempotencyMaxBytes, quotaShareBytes(state, 'idempotency')),
+      jobsMaxBytes,
+    };
   }
 
   start(): void {

@@ -53,6 +53,7 @@ export class Draft {
   succeeded = true;
   readonly #before: States;
   readonly #leaseEnded: (draft: Draft, lease: number) => void;
+  readonly #quotaCheck: ((draft: Draft) => void) | undefined;
   #states: Record<string, object> | undefined;
   #notes: Record<string, object> | undefined;
   #last: ((draft: Draft) => void)[] | undefined;
@@ -64,7 +65,9 @@ export class Draft {
     at: Moment,
     { states, token }: { readonly states: States; readonly token: number },
     leaseEnded: (draft: Draft, lease: number) => void,
+    quotaCheck?: (draft: Draft) => void,
   ) {
+    this.#quotaCheck = quotaCheck;
     this.at = at;
     this.#before = states;
     this.#token = token;
@@ -74,6 +77,11 @@ export class Draft {
   /** The state as the transaction has made it so far. */
   get<State extends object>({ name }: Slot<State>): State {
     return (this.#states ?? this.#before)[name] as State;
+  }
+
+  /** The states of all machines, including the changes so far. */
+  get states(): States {
+    return this.#states ?? this.#before;
   }
 
   /** The state as the transaction found it. */
@@ -111,6 +119,11 @@ export class Draft {
   /** Ends the transaction without effect unless it holds. */
   demand(holds: boolean, reason: string): void {
     if (!holds) throw new Aborted(reason);
+  }
+
+  /** Throws Aborted if the changes so far exceed the memory quota. */
+  checkQuota(): void {
+    this.#quotaCheck?.(this);
   }
 
   /** The answer carries so many bytes of people's values. */

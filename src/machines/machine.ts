@@ -136,6 +136,11 @@ export type MachineRules<State extends object> = {
    * given out, the next ones lie beyond the floor, for the old cluster may have gone on.
    */
   raised(state: State, floor: number): State;
+  /**
+   * Estimated memory of the state, for the quota. Runs for every transaction, so it must not scan
+   * the state, and must be equal on all replicas (see memory-estimate.ts).
+   */
+  memoryBytes(state: State): number;
   /** Numbers for people and dashboards. */
   figures(state: State): Readonly<Record<string, number>>;
 };

@@ -1,4 +1,5 @@
 import { assert } from '../assert.ts';
+import type { MemoryCounter } from './memory-estimate.ts';
 
 /** Children, or items, of a node. */
 const width = 64;
@@ -6,6 +7,9 @@ const width = 64;
 const heightMax = 8;
 /** Numbers below a child of a node of each height; the items of the lowest are numbers. */
 const spans = Array.from({ length: heightMax + 1 }, (_, height) => width ** height);
+/** Estimated memory of one node, and of a non-empty map with its root and its owner's indexes. */
+const nodeBytes = 620;
+const mapBytes = 1000;
 
 /** Below the lowest nodes there are items, below the others nodes. */
 type Node = {
@@ -38,8 +42,11 @@ export class NumberedMap<Item> {
   #size = 0;
   /** Nodes of another owner are held by somebody. */
   #owner: object = {};
+  readonly #memory: MemoryCounter | undefined;
 
-  constructor() {
+  /** Keeps the estimated size of the map, without its items, added to `memory`. */
+  constructor(memory?: MemoryCounter) {
+    this.#memory = memory;
     this.#root = nodeOf(this.#owner);
   }
 
@@ -69,6 +76,7 @@ export class NumberedMap<Item> {
       node.count += 1;
       node.first = Math.min(node.first, place);
       this.#size += 1;
+      if (this.#size === 1) this.#charge(mapBytes);
     }
     node.below[place] = item;
   }
@@ -77,6 +85,9 @@ export class NumberedMap<Item> {
     if (this.get(number) === undefined) return;
     this.#size -= 1;
     if (this.#size === 0) {
+      for (let height = this.#height; height > 0; height -= 1)
+        this.#chargeChild(number, height, -1);
+      this.#charge(-mapBytes);
       this.#root = nodeOf(this.#owner);
       this.#height = 0;
       return;
@@ -129,6 +140,7 @@ export class NumberedMap<Item> {
       const span = spans[height] ?? 1;
       const place = Math.floor(rest / span);
       rest -= place * span;
+      if (node.below[place] === undefined) this.#chargeChild(number, height, 1);
       node = this.#child(node, place);
     }
     return node;
@@ -147,15 +159,28 @@ export class NumberedMap<Item> {
 
   #remove(node: Node, height: number, number: number): void {
     const span = spans[height] ?? 1;
-    const place = Math.floor(number / span);
+    const place = Math.floor(number / span) % width;
     if (height > 0) {
       const child = this.#own(node.below[place] as Node);
       node.below[place] = child;
-      this.#remove(child, height - 1, number - place * span);
+      this.#remove(child, height - 1, number);
       if (child.count > 0) return;
+      this.#chargeChild(number, height, -1);
     }
     node.below[place] = undefined;
     node.count -= 1;
+  }
+
+  /**
+   * Counts the child, on the path to `number`, of a node at `height`. Nodes that start at 0 are
+   * free: how many exist depends on deleted numbers, so a restored replica would count differently.
+   */
+  #chargeChild(number: number, height: number, sign: 1 | -1): void {
+    if (number >= (spans[height] ?? 1)) this.#charge(sign * nodeBytes);
+  }
+
+  #charge(bytes: number): void {
+    if (this.#memory !== undefined) this.#memory.bytes += bytes;
   }
 
   #own(node: Node): Node {

@@ -12,6 +12,7 @@ import { fullLeaves, insertAll, removeAll, removeRange, type TreeEntry } from '.
 import { type Difference, differencesOf } from './tree-difference.ts';
 import { Halves, insert, remove } from './tree-steps.ts';
 import { leavesBefore, leavesFrom } from './tree-walk.ts';
+import type { TreeWeigher } from './tree-weight.ts';
 
 /**
  * A sorted map whose versions share their parts: a B+ tree in which a change copies the nodes on
@@ -149,6 +150,11 @@ export class PersistentMap<Value extends object> {
    */
   differences(before: PersistentMap<Value>): Generator<Difference<Value>> {
     return differencesOf(before.#root, this.#root);
+  }
+
+  /** The sum of the weights of all values. */
+  weigh(weigher: TreeWeigher<Value>): number {
+    return weigher.weigh(this.#root);
   }
 
   get #trunk(): Branch<Value> {

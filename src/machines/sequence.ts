@@ -62,7 +62,10 @@ export class Sequence<Item> {
     if (first === this.end) return Sequence.emptyAt(first);
     const gone = Math.floor((first - this.#base) / chunkLength);
     const base = this.#base + gone * chunkLength;
-    return new Sequence({ first, end: this.end, base }, this.#chunks.slice(gone));
+    const [head = [], ...rest] = this.#chunks.slice(gone);
+    // Clear dropped items in a copy of the first chunk, or it would keep them in memory.
+    const cleared = head.slice().fill(undefined as Item, 0, first - base);
+    return new Sequence({ first, end: this.end, base }, [cleared, ...rest]);
   }
 
   /** The items from a place on, or all. */

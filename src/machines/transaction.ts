@@ -13,6 +13,7 @@ import {
 import { Aborted, type Draft, reasonMaxBytes } from './draft.ts';
 import type { ConditionRule, OperationRule } from './machine.ts';
 import { type Answer, type Condition, machines, type Operation } from './machines.ts';
+import { quotaLevel } from './memory-estimate.ts';
 
 /** Operations and conditions of one transaction. */
 export const operationsMax = 1000;
@@ -129,6 +130,7 @@ export function levelOf({ compare, success, failure }: Transaction): number {
 
 /** The highest level of which this version knows something. */
 export const knownLevel = Math.max(
+  quotaLevel,
   ...machines.map(({ since }) => since),
   ...[...operationRules.values(), ...conditionRules.values()].map(({ since }) => since),
 );
@@ -150,6 +152,7 @@ export function transact(
       place = at;
       return operate(draft, operation);
     });
+    draft.checkQuota();
     return { type: 'done', succeeded: draft.succeeded, answers };
   } catch (error) {
     if (!(error instanceof Aborted)) throw error;

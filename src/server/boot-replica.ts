@@ -15,6 +15,7 @@ import { knownLevel } from '../machines/transaction.ts';
 import type { ServerStorage } from '../storage/server-storage.ts';
 import { mebibyte } from '../words.ts';
 import type { LoadedState } from './load-state.ts';
+import { memoryBudgetBytes, tailBudgetBytes } from './memory-budget.ts';
 import { machineClock } from './real-world.ts';
 
 /** The replica as its disk and the configuration make it. */
@@ -37,6 +38,7 @@ export function bootReplica(
       listedServers,
       membersHash: membersHashOf(configuration) + originOf(metadata.config, loaded),
       commandLevel: knownLevel,
+      memoryBudgetBytes: memoryBudgetBytes(configuration.limits),
     },
     persistent: {
       term: metadata.term,
@@ -85,7 +87,7 @@ function limitsFor({ limits }: LoadedConfiguration): Limits {
   return {
     batchMaxBytes: mebibyte,
     pullWindowBytes: 8 * mebibyte,
-    tailMaxBytes: limits.tailMaxBytes,
+    tailMaxBytes: tailBudgetBytes(limits),
     uncommittedMaxBytes: limits.uncommittedMaxBytes,
     depthMax: limits.pullDepthMax,
   };

@@ -3,9 +3,9 @@ import {
   chmodSync,
   existsSync,
   readdirSync,
-  readFileSync,
   renameSync,
   statSync,
+  truncateSync,
   writeFileSync,
 } from 'node:fs';
 import { join } from 'node:path';
@@ -20,14 +20,17 @@ import type { AppliedItem } from '../machines/frame/replicated-state.ts';
 import { makeFolder } from '../storage/make-folder.ts';
 import { mebibyte } from '../words.ts';
 import { entryTexts } from './entry-texts.ts';
+import { measureLogPrefix } from './text-log-prefix.ts';
 
 const flushIntervalMs = 50;
+/** Flush early beyond this many bytes of entries: their text takes several times as much heap. */
+const pendingMaxBytes = mebibyte;
 /** What clients have written is nobody else's business. */
 const fileMode = 0o600;
 /** Beyond this the dump begins anew, and the one before is kept. */
 const dumpMaxBytes = 10 * mebibyte;
 
-/** So does the log: a file that cannot be read at once would stop the next start. */
+/** Size at which logs.txt is rotated, because every start scans it. */
 const logMaxBytes = 256 * mebibyte;
 
 /** In the place of entries that came in a snapshot, or stand in an older file. */
@@ -65,6 +68,7 @@ export class TextRecords {
   #notes: (() => void)[] = [];
   #logLines: string[] = [];
   #dumpLines: string[] = [];
+  #pendingBytes = 0;
   #metadata = '';
   /** The entry that was put into words last. */
   #last = { index: 0, term: 0 };
@@ -118,6 +122,8 @@ export class TextRecords {
         this.#say({ type: 'entryApplied', operation: shortened(text), isLeader });
       }
     });
+    this.#pendingBytes += entry.payload.length;
+    if (this.#pendingBytes > pendingMaxBytes) this.flush();
   }
 
   /** A snapshot has taken the place of the entries up to `index`: there is one line for all. */
@@ -156,10 +162,10 @@ export class TextRecords {
       if (sizeOf(this.#path('logs.txt')) > logMaxBytes) {
         this.#beginLogAnew({ index: lineCount, term: this.#standing().term });
       }
-      const before = linesOf(this.#path('logs.txt'));
-      const kept = isNew && before.length > 0 ? this.#keepAside() : undefined;
-      const lines = linesUpTo(before, lineCount);
-      this.#write('logs.txt', lines.map(line => `${line}\n`).join(''));
+      const path = this.#path('logs.txt');
+      const kept = isNew && sizeOf(path) > 0 ? this.#keepAside() : undefined;
+      this.#append('logs.txt', []);
+      truncateSync(path, measureLogPrefix(path, lineCount, snapshotWord));
       this.#append('dump.txt', []);
       return kept;
     } catch (error) {
@@ -188,6 +194,7 @@ export class TextRecords {
   }
 
   #writeAll(): void {
+    this.#pendingBytes = 0;
     for (const note of this.#notes) note();
     this.#notes = [];
     this.#dumpLines.push(...this.#sentences.rest());
@@ -253,26 +260,4 @@ function effectWord(item: AppliedItem | undefined): string {
   return type === 'done' || type === 'remembered' ? 'REPEATED ' : 'REFUSED ';
 }
 
-/** The lines of the first `index` entries: one or several each, but for what came in a snapshot. */
-function linesUpTo(lines: readonly string[], index: number): readonly string[] {
-  const place = lines.findLastIndex(line => line.startsWith(`${snapshotWord} `));
-  const skipped = place < 0 ? 0 : Number(lines[place]?.split(' ')[1]);
-  if (skipped > index) return [];
-  let count = place + 1;
-  for (let entries = skipped; count < lines.length; count += 1) {
-    if (lines[count]?.startsWith(`${sameEntryMark} `) !== true) entries += 1;
-    if (entries > index) break;
-  }
-  return lines.slice(0, count);
-}
-
 const sizeOf = (path: string): number => statSync(path, { throwIfNoEntry: false })?.size ?? 0;
-
-function linesOf(path: string): string[] {
-  try {
-    return readFileSync(path, 'utf8').split('\n').slice(0, -1);
-  } catch (error) {
-    if ((error as NodeJS.ErrnoException).code === 'ENOENT') return [];
-    throw error;
-  }
-}

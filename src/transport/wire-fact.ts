@@ -29,6 +29,7 @@ export function writeFact(fact: Fact): Buffer {
   writer.flag(30, fact.isRecovering);
   writer.count(31, fact.commandLevel);
   writer.latin1(32, fact.note);
+  writer.count(33, fact.memoryBudgetBytes);
   const bytes = writer.take();
   written.set(fact, bytes);
   return bytes;
@@ -122,6 +123,7 @@ const blankFact = (): Draft => ({
   isDiskStalled: false,
   isRecovering: false,
   commandLevel: 0,
+  memoryBudgetBytes: 0,
   olderLeaseMs: 0,
   transferee: undefined,
   isTransferee: false,
@@ -286,5 +288,8 @@ const readers: FieldReaders<Draft> = {
     const sizeBytes = value.count();
     if (sizeBytes > noteMaxBytes) throw new MalformedMessage(`fact.note has ${sizeBytes} bytes`);
     fact.note = value.latin1(sizeBytes);
+  },
+  [tagOf(33, 'count')]: (value, fact) => {
+    fact.memoryBudgetBytes = count(value.count(), 'fact.memoryBudgetBytes');
   },
 };

@@ -26,6 +26,7 @@ const withoutTrace = new Set([
   'SESSION',
   'TICK',
   'LEVEL',
+  'QUOTA',
   'MALFORMED',
   'REPEATED',
   'REFUSED',

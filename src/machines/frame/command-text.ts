@@ -16,6 +16,8 @@ export function commandTexts(command: Command): readonly string[] {
       return ['TICK', ...command.operations.map(operationText)];
     case 'raiseLevel':
       return [`LEVEL ${command.level}`];
+    case 'setQuota':
+      return [`QUOTA ${command.quotaBytes}`];
     case 'transact':
       return command.items.map(({ transaction }) => transactionText(transaction));
   }

@@ -1,4 +1,5 @@
 import { machines } from '../machines.ts';
+import { memoryMetrics } from './memory-usage.ts';
 import type { ReplicatedState } from './replicated-state.ts';
 
 /** `locks` of the machine `keys`, say. */
@@ -17,6 +18,10 @@ export const figuresOf = ({ states }: ReplicatedState): readonly Figure[] =>
       value,
     })),
   );
+
+/** Memory usage and quota, under the machine name `memory`. */
+export const memoryFigures = (state: ReplicatedState): readonly Figure[] =>
+  Object.entries(memoryMetrics(state)).map(([name, value]) => ({ machine: 'memory', name, value }));
 
 /** One of them. */
 export const figureIn = (figures: readonly Figure[], machine: string, wanted: string): number =>

@@ -19,10 +19,13 @@ import {
   windowMs,
 } from './idempotency-keys.ts';
 import { advanced, type LogClock, stoppedClock } from './log-clock.ts';
+import { quotaShareBytes } from './memory-usage.ts';
+import { createQuotaCheck } from './quota-check.ts';
 import { type Result, transactionResultShape } from './result.ts';
 import {
   createSessions,
   earlierAnswer,
+  evictResults,
   forgetAnswers,
   type KeptAnswer,
   openSession,
@@ -78,6 +81,8 @@ export type ReplicatedState = {
   clock: LogClock;
   /** The last number that was given out to a lease or to whoever got hold of something. */
   token: number;
+  /** The memory quota; undefined until a leader sets it. */
+  quotaBytes: number | undefined;
   states: States;
   readonly limits: StateLimits;
   readonly sessions: Sessions;
@@ -90,6 +95,7 @@ export const createReplicatedState = (limits: StateLimits = stateLimits): Replic
   old: undefined,
   clock: stoppedClock,
   token: 0,
+  quotaBytes: undefined,
   states: Object.fromEntries(machines.map(({ slot }) => [slot.name, slot.create()])),
   limits,
   sessions: createSessions(limits.sessions),
@@ -137,6 +143,9 @@ export function applyEntry(state: ReplicatedState, entry: AppliedEntry): readonl
       return [];
     case 'raiseLevel':
       state.level = Math.max(state.level, command.level);
+      return [];
+    case 'setQuota':
+      state.quotaBytes = command.quotaBytes;
       return [];
     case 'transact':
       return transactAll(state, entry, command);
@@ -217,7 +226,8 @@ const momentOf = ({ clock }: ReplicatedState, entry: AppliedEntry, item: number)
   wallMs: clock.wallMs,
 });
 
-const draftOf = (state: ReplicatedState, at: Moment): Draft => new Draft(at, state, endLease);
+const draftOf = (state: ReplicatedState, at: Moment, transaction?: Transaction): Draft =>
+  new Draft(at, state, endLease, transaction && createQuotaCheck(state, transaction));
 
 function endLease(draft: Draft, lease: number): void {
   for (const { leaseEnded } of machines) leaseEnded(draft, lease);
@@ -259,8 +269,9 @@ function tick(
 ): void {
   state.idempotency.maxBytes = idempotencyMaxBytes ?? state.idempotency.maxBytes;
   if (operations.length === 0) return;
-  const draft = draftOf(state, momentOf(state, entry, 0));
-  const { type } = transact(draft, { compare: [], success: operations, failure: [] });
+  const transaction = { compare: [], success: operations, failure: [] };
+  const draft = draftOf(state, momentOf(state, entry, 0), transaction);
+  const { type } = transact(draft, transaction);
   if (type === 'done') keep(state, draft);
 }
 
@@ -275,6 +286,7 @@ function transactAll(
     return { session: id, sequence: item.sequence, result, hadEffect };
   });
   forgetAnswers(state.sessions, session, ackedBelow);
+  evictResults(state.sessions, quotaShareBytes(state, 'results'));
   return applied;
 }
 
@@ -291,7 +303,7 @@ function transactOnce(
   const earlier = earlierAnswer(session, item.sequence);
   if (earlier !== undefined) return { result: earlier, hadEffect: false };
   const use = repeatedUse(state, item.idempotency);
-  const draft = draftOf(state, momentOf(state, entry, place));
+  const draft = draftOf(state, momentOf(state, entry, place), item.transaction);
   const result = use?.result ?? transactUnderKey(state, draft, item);
   // What comes out of the idempotency keys is a copy, with all the values in it.
   const valueBytes = use === undefined ? draft.answerBytes : use.answerBytes;

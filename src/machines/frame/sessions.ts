@@ -2,6 +2,7 @@ import { count, fields, list } from '../../codec/shapes.ts';
 import { renewed } from '../../lists/renewed.ts';
 import { kept, type PartRule } from '../machine.ts';
 import { type Result, resultShape } from './result.ts';
+import { resultBytes } from './result-memory.ts';
 
 /** Sessions and answers beyond these are forgotten, the longest unused first. */
 export type SessionLimits = {
@@ -33,6 +34,8 @@ export type Sessions = {
   readonly byId: Map<number, Session>;
   /** The last of the map. */
   newest: Session | undefined;
+  /** Estimated memory of all kept results, including their values. */
+  resultsBytes: number;
   valueBytes: number;
 };
 
@@ -40,6 +43,7 @@ export const createSessions = (limits: SessionLimits): Sessions => ({
   limits,
   byId: new Map(),
   newest: undefined,
+  resultsBytes: 0,
   valueBytes: 0,
 });
 
@@ -52,6 +56,7 @@ export function openSession(sessions: Sessions, id: number, floor = 0): Session 
   if (oldest === undefined) return session;
   sessions.byId.delete(oldest[0]);
   sessions.valueBytes -= oldest[1].valueBytes;
+  for (const answer of oldest[1].answers.values()) sessions.resultsBytes -= keptBytes(answer);
   return session;
 }
 
@@ -83,6 +88,7 @@ export function rememberAnswer(
   session.answers.set(sequence, answer);
   session.valueBytes += answer.valueBytes;
   sessions.valueBytes += answer.valueBytes;
+  sessions.resultsBytes += keptBytes(answer);
 }
 
 /** Drops what the client needs no more, and what is too much. */
@@ -106,6 +112,7 @@ export function forgetAnswers(
 
 function dropAnswer(sessions: Sessions, session: Session, sequence: number): void {
   const { valueBytes = 0 } = session.answers.get(sequence) ?? {};
+  sessions.resultsBytes -= keptBytes(session.answers.get(sequence));
   session.answers.delete(sequence);
   session.valueBytes -= valueBytes;
   sessions.valueBytes -= valueBytes;
@@ -120,6 +127,28 @@ function forgetValues(sessions: Sessions): void {
     for (const sequence of session.answers.keys()) dropAnswer(sessions, session, sequence);
   }
 }
+
+/**
+ * Once results exceed `maxBytes`, drops them down to half of it, least recently used sessions first.
+ * A retry of a dropped result gets `sessionExpired` (outcome unknown) and is never applied again.
+ */
+export function evictResults(sessions: Sessions, maxBytes: number): void {
+  if (sessions.resultsBytes <= maxBytes) return;
+  for (const session of sessions.byId.values()) {
+    for (const evicted of session.answers.keys()) {
+      if (sessions.resultsBytes <= maxBytes / 2) return;
+      dropAnswer(sessions, session, evicted);
+    }
+  }
+}
+
+const sessionOverheadBytes = 280;
+
+export const sessionsMemoryBytes = ({ byId, resultsBytes }: Sessions): number =>
+  byId.size * sessionOverheadBytes + resultsBytes;
+
+const keptBytes = (answer: KeptAnswer | undefined): number =>
+  answer === undefined ? 0 : answer.valueBytes + resultBytes(answer.result);
 
 const answerRow = fields({ sequence: count(), valueBytes: count(), result: resultShape });
 

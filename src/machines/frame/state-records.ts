@@ -55,17 +55,25 @@ const headPart = kept({
   },
 });
 
+/** Empty until a quota is set, so members below feature level 4 can read the snapshot. */
+const quotaPart = kept({
+  row: count({ min: 1 }),
+  capture: (quotaBytes: number | undefined) => (quotaBytes === undefined ? [] : [quotaBytes]),
+  restore: rows => rows.at(-1),
+});
+
 const frameParts = ({ sessions }: StateLimits): Parts => [
   ['head', headPart as PartRule<unknown>],
   ['sessions', sessionsPart(sessions) as PartRule<unknown>],
   ['uses', usesPart as PartRule<unknown>],
+  ['quota', quotaPart as PartRule<unknown>],
 ];
 
 function frameValues(state: ReplicatedState): Readonly<Record<string, unknown>> {
   const { appliedIndex, level, clock, token, sessions, idempotency } = state;
   const { maxBytes: idempotencyMaxBytes, forgottenAtMs, uses } = idempotency;
   const own = { appliedIndex, level, ...clock, token, idempotencyMaxBytes, forgottenAtMs };
-  return { head: own, sessions, uses };
+  return { head: own, sessions, uses, quota: state.quotaBytes };
 }
 
 const machineParts = machines.map(({ code, slot, since, parts }) => ({
@@ -180,8 +188,10 @@ export class StateBuilder {
       head: own,
       sessions,
       uses,
+      quota,
     } = this.#restored(frameCode) as {
       readonly head: Head;
+      readonly quota: number | undefined;
       readonly sessions: ReplicatedState['sessions'];
       readonly uses: ReplicatedState['idempotency']['uses'];
     };
@@ -192,6 +202,7 @@ export class StateBuilder {
     return {
       ...empty,
       ...{ appliedIndex, level, clock, token, sessions },
+      quotaBytes: quota,
       idempotency: { ...empty.idempotency, maxBytes, forgottenAtMs, uses },
       states: Object.fromEntries(
         machineParts.map(({ code, slot }) => [slot.name, this.#restored(code)]),

@@ -92,6 +92,8 @@ export function addJob(draft: Draft, wanted: NewJob, place = 0): number {
   insert(draft, number, wanted, place);
   const { table, bytesMax } = draft.get(jobsSlot);
   if (table.bytes > bytesMax) throw new Aborted(`queueFull ${bytesMax}`);
+  // Stop early: one operation can create enough queues to exhaust a small heap.
+  draft.checkQuota();
   return number;
 }
 

@@ -1,3 +1,4 @@
+import type { MemoryCounter } from '../memory-estimate.ts';
 import { NumberedMap } from '../numbered-map.ts';
 
 /** Numbers of jobs, by their places. */
@@ -11,9 +12,16 @@ type GroupLine = { readonly line: Line; turn: number };
  */
 export class GroupedLine {
   /** Of all groups. */
-  readonly all: Line = new NumberedMap();
+  readonly all: Line;
   readonly #groups = new Map<string, GroupLine>();
-  readonly #turns = new NumberedMap<string>();
+  readonly #turns: NumberedMap<string>;
+  readonly #memory: MemoryCounter;
+
+  constructor(memory: MemoryCounter) {
+    this.#memory = memory;
+    this.all = new NumberedMap(memory);
+    this.#turns = new NumberedMap(memory);
+  }
 
   get size(): number {
     return this.all.size;
@@ -22,7 +30,7 @@ export class GroupedLine {
   /** `turn`: when the group was served last; undefined as long as it has not been. */
   add(group: string, place: number, number: number, turn: number | undefined): void {
     this.all.set(place, number);
-    const own = this.#groups.get(group) ?? { line: new NumberedMap(), turn: 0 };
+    const own = this.#groups.get(group) ?? { line: new NumberedMap(this.#memory), turn: 0 };
     this.#groups.set(group, own);
     own.line.set(place, number);
     this.#giveTurn(group, own, turn);

@@ -1,4 +1,5 @@
 import { Alarms } from '../alarms.ts';
+import type { MemoryCounter } from '../memory-estimate.ts';
 import { NumberedMap } from '../numbered-map.ts';
 import {
   bytesOfJob,
@@ -8,6 +9,7 @@ import {
   type JobState,
   numberOfId,
 } from './job.ts';
+import { jobMemoryBytes, queueBytes } from './memory.ts';
 import { QueueLines } from './queue-lines.ts';
 
 /** When a group was served last: the one with the least turn comes next. */
@@ -22,7 +24,8 @@ export type GroupTurn = {
  * follows from them: so to undo a change, or to restore a snapshot, is to put those back.
  */
 export class JobTable {
-  readonly #jobs = new NumberedMap<JobRecord>();
+  readonly #memory: MemoryCounter = { bytes: 0 };
+  readonly #jobs = new NumberedMap<JobRecord>(this.#memory);
   readonly #numbers = new Map<string, number>();
   readonly #queues = new Map<string, QueueLines>();
   /** Numbers of the jobs that were claimed with one request. */
@@ -44,6 +47,11 @@ export class JobTable {
   /** What all jobs take in memory, about. */
   get bytes(): number {
     return this.#bytes;
+  }
+
+  /** Estimated memory of all jobs, queues and indexes, for the memory quota. */
+  get memoryBytes(): number {
+    return this.#memory.bytes + this.#queues.size * queueBytes;
   }
 
   get(number: number): JobRecord | undefined {
@@ -114,10 +122,12 @@ export class JobTable {
       before?.state === after?.state && before?.place === after?.place && before !== undefined;
     if (before !== undefined) {
       this.#bytes -= bytesOfJob(before);
+      this.#memory.bytes -= jobMemoryBytes(before);
       if (!stays) this.#leave(before);
     }
     if (after !== undefined) {
       this.#bytes += bytesOfJob(after);
+      this.#memory.bytes += jobMemoryBytes(after);
       this.#jobs.set(after.number, after);
       if (after.name !== undefined) this.#numbers.set(after.name, after.number);
       if (!stays) this.#enter(after);
@@ -144,7 +154,7 @@ export class JobTable {
     this.#linesOf(job.queue).add(job);
     if (!isAtRest(job)) {
       for (const parent of job.flow?.parents ?? []) {
-        const children = this.#children.get(parent) ?? new NumberedMap();
+        const children = this.#children.get(parent) ?? new NumberedMap(this.#memory);
         this.#children.set(parent, children);
         children.set(job.number, true);
       }
@@ -172,7 +182,7 @@ export class JobTable {
   }
 
   #linesOf(queue: string): QueueLines {
-    const lines = this.#queues.get(queue) ?? new QueueLines();
+    const lines = this.#queues.get(queue) ?? new QueueLines(this.#memory);
     this.#queues.set(queue, lines);
     return lines;
   }

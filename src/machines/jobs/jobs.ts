@@ -4,6 +4,7 @@ import { add } from './adding.ts';
 import { configure } from './configuring.ts';
 import { jobStates } from './job.ts';
 import { endWhatIsDue } from './life.ts';
+import { queueSettingsBytes } from './memory.ts';
 import { changes, claimed, get, newest, page, parents, queues, workers } from './reading.ts';
 import { configured, events, table } from './rows.ts';
 import { type JobsState, jobsSlot, usualBytesMax } from './state.ts';
@@ -43,6 +44,7 @@ export const jobs = machine(jobsSlot, {
   changes,
   // Numbers, places and tokens come from the counter of the whole state, which is raised for all.
   raised: state => state,
+  memoryBytes: ({ table, configured }) => table.memoryBytes + configured.size * queueSettingsBytes,
   figures: ({ table }) => ({
     jobs: table.size,
     jobBytes: table.bytes,

@@ -1,3 +1,4 @@
+import type { MemoryCounter } from '../memory-estimate.ts';
 import { NumberedMap } from '../numbered-map.ts';
 import { GroupedLine, type Line } from './grouped-line.ts';
 import { type JobRecord, type JobState, priorityMax } from './job.ts';
@@ -24,10 +25,16 @@ type GroupStanding = {
 export class QueueLines {
   readonly #lines = new Map<JobState, Line>();
   /** Jobs that are ready, by priority; the greatest comes first. */
-  readonly #ready = new NumberedMap<GroupedLine>();
+  readonly #ready: NumberedMap<GroupedLine>;
   readonly #groups = new Map<string, GroupStanding>();
   #readyCount = 0;
   #size = 0;
+  readonly #memory: MemoryCounter;
+
+  constructor(memory: MemoryCounter) {
+    this.#memory = memory;
+    this.#ready = new NumberedMap(memory);
+  }
 
   get size(): number {
     return this.#size;
@@ -93,12 +100,12 @@ export class QueueLines {
     if (state === 'ready') {
       this.#readyCount += 1;
       this.#count(group, 'ready', 1);
-      const line = this.#ready.get(lineOfPriority(priority)) ?? new GroupedLine();
+      const line = this.#ready.get(lineOfPriority(priority)) ?? new GroupedLine(this.#memory);
       if (line.size === 0) this.#ready.set(lineOfPriority(priority), line);
       line.add(group, place, number, this.turnOf(group));
       return;
     }
-    const line = this.#lines.get(state) ?? new NumberedMap();
+    const line = this.#lines.get(state) ?? new NumberedMap(this.#memory);
     this.#lines.set(state, line);
     line.set(place, number);
   }
@@ -107,6 +114,7 @@ export class QueueLines {
     this.#size -= 1;
     if (state !== 'ready') {
       this.#lines.get(state)?.delete(place);
+      if (this.lineOf(state).size === 0) this.#lines.delete(state);
       if (state === 'claimed') this.#count(group, 'claimed', -1);
       return;
     }

@@ -3,6 +3,7 @@ import type { Draft } from '../draft.ts';
 import { allOfLease, detached, moved, withoutLease } from './attached.ts';
 import { appended, type Change, linkAfter } from './history.ts';
 import { internedType } from './item.ts';
+import { keyBytes, sumKeyBytes } from './memory.ts';
 import type { KeyRecord, KeyVersion, Tombstone, VersionLink } from './record.ts';
 import { type KeysState, keysSlot, newestRevision, trimmed } from './state.ts';
 
@@ -67,9 +68,9 @@ function touch(
 
 function seal(draft: Draft): void {
   const { changes } = notesOf(draft);
-  const { keys, deleted, history: past, limits, attached } = draft.get(keysSlot);
+  const { keys, deleted, history: past, limits, attached, liveBytes } = draft.get(keysSlot);
   const history = appended(past, draft.at.nowMs, changes);
-  draft.set(keysSlot, trimmed({ keys, deleted, history, limits, attached }));
+  draft.set(keysSlot, trimmed({ keys, deleted, history, limits, attached, liveBytes }));
 }
 
 /**
@@ -82,7 +83,7 @@ export function write(
   known: KeyRecord | undefined,
   { value, type, lease, token }: Pick<KeyRecord, 'value' | 'type' | 'lease' | 'token'>,
 ): KeyRecord {
-  const { keys, deleted, history, limits, attached } = draft.get(keysSlot);
+  const { keys, deleted, history, limits, attached, liveBytes } = draft.get(keysSlot);
   const stone = known === undefined ? deleted.get(key) : undefined;
   const { modRevision, place, jump, depth } = touch(draft, key, known ?? stone, false);
   const record: KeyRecord = {
@@ -105,6 +106,7 @@ export function write(
     history,
     limits,
     attached: moved(attached, key, { before: known?.lease ?? 0, after: lease }),
+    liveBytes: liveBytes + keyBytes(key, record) - keyBytes(key, known),
   });
   return record;
 }
@@ -135,6 +137,13 @@ function bury(draft: Draft, gone: Gone, rest: Pick<KeysState, 'keys' | 'attached
     return [key, { value: undefined, modRevision, place, jump, depth }];
   });
   const { keys, attached } = rest;
-  const { deleted, history, limits } = draft.get(keysSlot);
-  draft.set(keysSlot, { keys, deleted: deleted.withAll(stones), history, limits, attached });
+  const { deleted, history, limits, liveBytes } = draft.get(keysSlot);
+  draft.set(keysSlot, {
+    keys,
+    deleted: deleted.withAll(stones),
+    history,
+    limits,
+    attached,
+    liveBytes: liveBytes - sumKeyBytes(gone),
+  });
 }

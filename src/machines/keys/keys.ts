@@ -62,6 +62,7 @@ export const keys = machine(keysSlot, {
     const place = state.history.changes.end;
     return { ...state, deleted: PersistentMap.empty(), history: emptyHistory({ oldest, place }) };
   },
+  memoryBytes: ({ liveBytes }) => liveBytes,
   figures: state => ({
     keys: state.keys.count(firstOfPeople),
     revision: newestRevision(state),

@@ -16,6 +16,7 @@ import {
   placesOf,
 } from './history.ts';
 import { internedType, typeShape } from './item.ts';
+import { sumKeyBytes } from './memory.ts';
 import { isRecord, type KeyRecord, type Tombstone } from './record.ts';
 import { type KeysState, usualLimits } from './state.ts';
 
@@ -178,4 +179,5 @@ export const parts = {
   history,
   limits,
   attached: derived((state: KeysState) => attachedOf(state.keys)),
+  liveBytes: derived((state: KeysState) => sumKeyBytes(state.keys.entries())),
 };

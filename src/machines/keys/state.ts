@@ -22,6 +22,8 @@ export type KeysState = {
   readonly history: History;
   readonly limits: HistoryLimits;
   readonly attached: Attached;
+  /** Estimated memory of `keys` and `attached`. */
+  readonly liveBytes: number;
 };
 
 /**
@@ -42,6 +44,7 @@ export const keysSlot: Slot<KeysState, 'keys'> = {
     history: noHistory,
     limits: usualLimits,
     attached: nothingAttached,
+    liveBytes: 0,
   }),
 };
 

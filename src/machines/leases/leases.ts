@@ -18,6 +18,8 @@ import {
 /** Leases that one operation ends, or one request keeps alive. */
 export const leasesPerOperationMax = 1000;
 const pageMaxLeases = 10_000;
+/** Estimated memory of a lease, including the deadline that the leader tracks. */
+const leaseBytes = 400;
 
 const numbers = list(count(), { max: leasesPerOperationMax });
 
@@ -150,6 +152,7 @@ export const leases = machine(leasesSlot, {
   changes: undefined,
   // Their numbers come from the counter of the whole state, which is raised for all.
   raised: state => state,
+  memoryBytes: ({ granted }) => granted.size * leaseBytes,
   figures: ({ granted }) => ({ leases: granted.size }),
 });
 

@@ -8,6 +8,7 @@ import { BatchTable } from '../journal/batch-table.ts';
 import { batchIdMaxBytes, journalSlot, rememberedBatchesMax } from '../journal/journal.ts';
 import { attachedOf } from '../keys/attached.ts';
 import { internedType } from '../keys/item.ts';
+import { sumKeyBytes } from '../keys/memory.ts';
 import { emptyHistory } from '../keys/parts.ts';
 import type { KeyRecord } from '../keys/record.ts';
 import { isReserved, lockKey } from '../keys/reserved.ts';
@@ -49,7 +50,13 @@ export function upgraded(old: OldState, index: number): Upgraded {
     token,
     states: {
       [journalSlot.name]: { lastSeq, places, byBatchId: batchesOf(old) },
-      [keysSlot.name]: { ...keysSlot.create(), keys, history, attached: attachedOf(keys) },
+      [keysSlot.name]: {
+        ...keysSlot.create(),
+        keys,
+        history,
+        attached: attachedOf(keys),
+        liveBytes: sumKeyBytes(keys.entries()),
+      },
       [leasesSlot.name]: { granted },
     },
     idempotency: {

@@ -6,6 +6,7 @@ import { isAtRest } from '../jobs/job.ts';
 import { jobsSlot } from '../jobs/state.ts';
 import { kept, machine, noLeases, nothingDue, operation, query } from '../machine.ts';
 import { PersistentMap } from '../persistent-map.ts';
+import { scheduleWeigher } from './memory.ts';
 import {
   firesKept,
   type Recurrence,
@@ -151,6 +152,7 @@ export const schedules = machine(schedulesSlot, {
   },
   changes: undefined,
   raised: state => state,
+  memoryBytes: ({ schedules }) => schedules.weigh(scheduleWeigher),
   figures: ({ schedules }) => ({ schedules: schedules.size }),
 });
 

@@ -3,6 +3,7 @@ import { changesOf, derived, kept, keptAsOne, machine, noLeases } from '../machi
 import { PersistentMap } from '../persistent-map.ts';
 import { deploying } from './deploying.ts';
 import { type Instance, instanceShape } from './instance.ts';
+import { servicesMemoryBytes } from './memory.ts';
 import { nodeShape, type ServiceNode } from './node.ts';
 import { reading } from './reading.ts';
 import {
@@ -82,6 +83,7 @@ export const services = machine(servicesSlot, {
     }),
   }),
   raised: state => state,
+  memoryBytes: servicesMemoryBytes,
   figures: ({ deployments, instances, nodes }) => ({
     deployments: deployments.size,
     instances: instances.size,

@@ -1,7 +1,7 @@
 import { idempotencyFigures } from '../../host/admission.ts';
 import { ReadGate } from '../../host/read-gate.ts';
 import { upgradeSentence } from '../../host/upgrading.ts';
-import { figuresOf } from '../../machines/frame/figures.ts';
+import { figuresOf, memoryFigures } from '../../machines/frame/figures.ts';
 import { version } from '../../package.ts';
 import type { DescribeServerReply } from '../../transport/generated/gossipraft/DescribeServerReply.ts';
 import type { DescribeServerRequest__Output as DescribeServerRequest } from '../../transport/generated/gossipraft/DescribeServerRequest.ts';
@@ -86,7 +86,7 @@ function describe(context: ServerContext, leaseRemainingMs: number): Description
     isDiskFull: isDiskFull(),
     version,
     commandLevel: context.applyLoop.state.level,
-    figures: [...figuresOf(context.applyLoop.state)],
+    figures: [...figuresOf(context.applyLoop.state), ...memoryFigures(context.applyLoop.state)],
     callers: [...context.callers].slice(0, callersToldMax),
     staleJobTokens: context.meter.staleTokens,
   };

@@ -1,5 +1,6 @@
 import type { ServerUnaryCall, ServiceDefinition, sendUnaryData } from '@grpc/grpc-js';
 import { bytesOf, endOfKey, utf8BytesOf } from '../../codec/byte-string.ts';
+import { parseQuotaError } from '../../errors/quota-error.ts';
 import { OwnSession } from '../../host/own-session.ts';
 import { keyMaxBytes } from '../../machines/keys/item.ts';
 import { keyRange } from '../../machines/keys/key-range.ts';
@@ -104,5 +105,5 @@ async function set(
   const result = await session.transact(only(put));
   if (result?.type === 'done') return { data: '', isDone: true };
   const reason = result?.type === 'aborted' ? result.reason : 'it is not known to be committed';
-  return { data: reason, isDone: false };
+  return { data: parseQuotaError(reason)?.message ?? reason, isDone: false };
 }

@@ -101,6 +101,8 @@ export class ModelLog {
       case 'raiseLevel':
         this.level = Math.max(this.level, command.level);
         return nothing;
+      case 'setQuota':
+        throw new Error('the reference models do not estimate memory');
       case 'tick': {
         this.#usesMaxBytes = command.idempotencyMaxBytes ?? this.#usesMaxBytes;
         const transaction = { compare: [], success: command.operations, failure: [] };

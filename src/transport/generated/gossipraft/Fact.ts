@@ -40,6 +40,7 @@ export interface Fact {
   'isRecovering'?: (boolean);
   'commandLevel'?: (number | string | Long);
   'note'?: (Buffer | Uint8Array | string);
+  'memoryBudgetBytes'?: (number | string | Long);
   '_leader'?: "leader";
   '_vote'?: "vote";
   '_support'?: "support";
@@ -83,6 +84,7 @@ export interface Fact__Output {
   'isRecovering': (boolean);
   'commandLevel': (number);
   'note'?: (Buffer);
+  'memoryBudgetBytes': (number);
   '_leader'?: "leader";
   '_vote'?: "vote";
   '_support'?: "support";

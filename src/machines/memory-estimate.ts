@@ -1,0 +1,23 @@
+/*
+ * Memory estimates decide whether a transaction commits, so all of them are part of the replicated
+ * protocol. They may depend only on the logical state, never on object identity or on how a replica
+ * reached that state. Changing a weight requires a new feature level.
+ *
+ * The weights model 64-bit V8; test/machines/memory-calibration.extended.test.ts compares them with
+ * real heap use.
+ */
+
+/** The feature level that introduces the memory quota. */
+export const quotaLevel = 4;
+
+/** A running total that several data structures share. */
+export type MemoryCounter = { bytes: number };
+
+/** Estimated size of a string that may need two bytes per character. */
+export const stringBytes = (text: string | undefined): number => (text ? 24 + 2 * text.length : 0);
+
+export function sumBytes<Item>(items: readonly Item[], weigh: (item: Item) => number): number {
+  let bytes = 0;
+  for (const item of items) bytes += weigh(item);
+  return bytes;
+}

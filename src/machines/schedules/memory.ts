@@ -1,0 +1,9 @@
+import { TreeWeigher } from '../tree-weight.ts';
+import type { Scheduled } from './schedule.ts';
+
+/** Includes the names and a full list of recent runs, so firing never grows a schedule. */
+const scheduleOverheadBytes = 1500;
+
+export const scheduleWeigher = new TreeWeigher<Scheduled>(
+  ({ payload }) => scheduleOverheadBytes + payload.length,
+);
