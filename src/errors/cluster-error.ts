@@ -117,6 +117,12 @@ export const clusterErrors = {
     title: 'The server could not produce a response',
     hint: 'The log of the named server has the cause. Other requests are not affected.',
   },
+  quotaExceeded: {
+    status: 507,
+    outcome: 'rejected',
+    title: 'Memory quota exceeded',
+    hint: 'Delete keys or jobs, or give all servers more memory (see limits.memoryQuotaBytes).',
+  },
   notUnderstood: {
     status: 502,
     outcome: 'rejected',

@@ -7,6 +7,7 @@ import type { LockLine } from '../client/lock-line.ts';
 import type { MemberView } from '../client/member-view.ts';
 import type { Exchange } from './exchange.ts';
 import { JobMetrics } from './job-metrics.ts';
+import { MemoryMetrics } from './memory-metrics.ts';
 import { registerProcessMetrics } from './metric-types.ts';
 import type { Turnstile } from './turnstile.ts';
 import type { WatchHub } from './watch-hub.ts';
@@ -41,6 +42,7 @@ export class GatewayMetrics {
   /** Those that have a row for each server. */
   readonly #ofServers: (Gauge | Counter)[] = [];
   readonly #jobs: JobMetrics;
+  readonly #memory = new MemoryMetrics(this.#registry);
   readonly #idempotency: Readonly<Record<'keys' | 'bytes' | 'window', Gauge>>;
 
   constructor(observed: Observed) {
@@ -146,6 +148,7 @@ export class GatewayMetrics {
   observeCluster(view: ClusterView): void {
     const { health, survives, term, leader, members } = view;
     this.#jobs.observe(view);
+    this.#memory.observe(members);
     this.#survives.set(survives);
     this.#health.set(healthValues[health]);
     this.#term.set(term);

@@ -186,15 +186,8 @@ export function createHost(options: HostOptions): CreatedHost {
   const scheduler = new Scheduler(context, options.calendar);
   const nodeLease = new NodeLease(context);
   const nodeKeeper = new NodeKeeper(context);
-  const duties = [
-    leases,
-    expiry,
-    new LevelRaiser(context),
-    dispatcher,
-    scheduler,
-    nodeKeeper,
-    new QuotaManager(context),
-  ];
+  const clusterSettings = [expiry, new LevelRaiser(context), new QuotaManager(context)];
+  const duties = [leases, ...clusterSettings, dispatcher, scheduler, nodeKeeper];
   return {
     ...context,
     queries: new Queries({ ...context, archive, leases, nodeLease, nodeKeeper }),

@@ -35,8 +35,8 @@ export function memoryWarnings(limits: Limits, memory = readProcessMemory()): st
   const safeBytes = defaultBudgetBytes(memory);
   if (memoryBudgetBytes(limits, memory) <= safeBytes) return [];
   return [
-    `limits.memoryQuotaBytes is ${limits.memoryQuotaBytes}, but this process can safely hold only ` +
-      `${safeBytes} bytes of state and may run out of memory. Lower the quota, or raise ` +
+    `limits.memoryQuotaBytes is ${limits.memoryQuotaBytes}, but this process can safely hold ` +
+      `only ${safeBytes} bytes of state and may run out of memory. Lower the quota, or raise ` +
       '--max-old-space-size and the memory limit of the container.',
   ];
 }

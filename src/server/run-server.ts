@@ -28,6 +28,7 @@ import { leave, silence } from './leave.ts';
 import { hostListenerFor, listenerFor, observerFor } from './listeners.ts';
 import { ListeningPlaces } from './listening-places.ts';
 import { type LoadedState, loadState } from './load-state.ts';
+import { memoryWarnings, tailBudgetBytes } from './memory-budget.ts';
 import { peerAddresses } from './peer-addresses.ts';
 import { processTimers, realWorld } from './real-world.ts';
 import { serveClient } from './rpc/serve-client.ts';
@@ -71,6 +72,7 @@ export async function runServer(options: ServerOptions): Promise<RunningServer> 
   const { isDebug } = options.settings;
   const eventLog = new EventLog({ name: nodeId, format: options.logFormat, file, isDebug });
   for (const warning of configuration.warnings) eventLog.say('warn', warning);
+  for (const warning of memoryWarnings(configuration.limits)) eventLog.say('warn', warning);
 
   const fatal = fatalHandler(options, eventLog);
   let server: Wired | undefined;
@@ -78,7 +80,7 @@ export async function runServer(options: ServerOptions): Promise<RunningServer> 
     dataDirectory: join(dataRoot, nodeId),
     clusterName: configuration.clusterName,
     nodeId,
-    tailMaxBytes: configuration.limits.tailMaxBytes,
+    tailMaxBytes: tailBudgetBytes(configuration.limits),
     segmentMaxBytes: Math.min(segmentMaxBytes, configuration.limits.snapshotIntervalBytes),
     reserveBytes: configuration.limits.diskReserveBytes,
     listener: {

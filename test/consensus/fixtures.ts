@@ -174,6 +174,7 @@ export function fact(
     source: undefined,
     depth: 0,
     pullerCount: 0,
+    memoryBudgetBytes: 0,
     isDiskStalled: false,
     isRecovering: false,
     timing: { heartbeatIntervalMs, electionTimeoutMs, leaseMs },

@@ -45,7 +45,7 @@ test.serial('three SETs and three GETs: one log everywhere, and no RPC for the G
   // Servers that start on a busy machine may elect more than one leader before anybody writes.
   t.regex(
     log,
-    /^NO-OP \d\n((NO-OP|SESSION|LEVEL \d) \d\n)+SET name1 "value 1" (\d)\nSET name2 "value 2" \3\n/,
+    /^NO-OP \d\n((NO-OP|SESSION|TICK|(?:& )?KEEP [\d ]+|(?:LEVEL|QUOTA) \d+) \d\n)+SET name1 "value 1" (\d)\nSET name2 "value 2" \3\n/,
   );
 
   const leader = await cluster.leader();

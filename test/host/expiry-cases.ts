@@ -135,6 +135,17 @@ function open(leader: Leader): number {
 
 export const expiryCases: readonly Case[] = [
   {
+    title: 'the leader caps history and idempotency records at their shares of the memory quota',
+    play: () => {
+      const leader = new Leader();
+      leader.propose({ type: 'setQuota', quotaBytes: 8000 });
+      for (let round = 0; round < 3; round += 1) leader.commit();
+      assert.equal((leader.state.states[keysSlot.name] as KeysState).limits.bytesMax, 1000);
+      assert.equal(leader.state.idempotency.maxBytes, 2000);
+      assert.equal(leader.ticks.length, 1);
+    },
+  },
+  {
     title: 'where nothing ends, there is neither a tick nor a timer',
     play: () => {
       const leader = new Leader();

@@ -85,6 +85,7 @@ const anyFact = fc.record({
   source: fc.option(name, { nil: undefined }),
   depth: fc.nat(100),
   pullerCount: fc.nat(100),
+  memoryBudgetBytes: fc.nat(),
   isDiskStalled: fc.boolean(),
   isRecovering: fc.boolean(),
   olderLeaseMs: fc.double({ min: 0, max: 1e9, noNaN: true }),

@@ -1,6 +1,7 @@
 import { z } from 'zod';
 import { type ClusterView, type ForeignView, viewCluster } from '../../client/cluster-view.ts';
 import type { MemberView } from '../../client/member-view.ts';
+import { readMemoryStatus } from '../../client/memory-status.ts';
 import type { GossipEntry } from '../../consensus/types.ts';
 import { optionalJsonBody } from '../bodies.ts';
 import type { GatewayContext } from '../context.ts';
@@ -103,6 +104,7 @@ function memberBody(member: MemberView, { nodes }: GatewayContext) {
     recovering: member.isRecovering,
     damaged_files: member.damagedFiles,
     disk_full: member.isDiskFull,
+    ...memoryBody(member),
     leaving: isLeaving,
     role: reachable ? (fact?.role ?? null) : null,
     term: fact?.term ?? null,
@@ -119,6 +121,15 @@ function memberBody(member: MemberView, { nodes }: GatewayContext) {
     version: member.version ?? null,
     command_level: member.commandLevel ?? null,
     knows_command_level: fact?.commandLevel ?? null,
+  };
+}
+
+function memoryBody({ figures, fact }: MemberView) {
+  const memory = readMemoryStatus(figures);
+  return {
+    memory_used_bytes: memory?.usedBytes ?? null,
+    memory_quota_bytes: memory?.quotaBytes ?? null,
+    memory_budget_bytes: fact?.memoryBudgetBytes || null,
   };
 }
 

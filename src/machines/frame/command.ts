@@ -42,6 +42,8 @@ export type Command =
     }
   /** From now on commands of this level are understood by all members. */
   | { readonly type: 'raiseLevel'; readonly level: number }
+  /** Sets the memory quota for all later entries. Requires feature level 4. */
+  | { readonly type: 'setQuota'; readonly quotaBytes: number }
   /** Transactions of many callers, each atomic by itself and with an answer of its own. */
   | {
       readonly type: 'transact';
@@ -80,6 +82,7 @@ const commandShape = oneOf<Command>('type', {
     }),
   },
   raiseLevel: { code: 3, shape: fields({ level: count({ min: 1 }) }) },
+  setQuota: { code: 5, shape: fields({ quotaBytes: count({ min: 1 }) }) },
   transact: {
     code: transactCode,
     shape: fields({

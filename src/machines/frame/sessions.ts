@@ -129,7 +129,7 @@ function forgetValues(sessions: Sessions): void {
 }
 
 /**
- * Once results exceed `maxBytes`, drops them down to half of it, least recently used sessions first.
+ * Once results exceed `maxBytes`, drops them down to half, least recently used sessions first.
  * A retry of a dropped result gets `sessionExpired` (outcome unknown) and is never applied again.
  */
 export function evictResults(sessions: Sessions, maxBytes: number): void {

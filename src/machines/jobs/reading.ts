@@ -209,7 +209,7 @@ export const queues = query({
     const asked = queue === undefined ? [...all].sort((a, b) => (a < b ? -1 : 1)) : [queue];
     return {
       queues: asked.map(name => {
-        const lines = table.queue(name) ?? new QueueLines();
+        const lines = table.queue(name) ?? new QueueLines({ bytes: 0 });
         const settings = settingsOf(state, name);
         return {
           name,

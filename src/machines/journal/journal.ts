@@ -22,6 +22,7 @@ export type JournalState = {
 /** Batches that are found by their id; of older ones only the objects are. */
 export const rememberedBatchesMax = 100_000;
 export const batchIdMaxBytes = 256;
+const batchRowBytes = 56;
 const pageMaxEntries = 10_000;
 
 export const journalSlot: Slot<JournalState, 'journal'> = {
@@ -131,5 +132,7 @@ export const journal = machine(journalSlot, {
   },
   changes: undefined,
   raised: state => state,
+  // `places` is omitted: each replica trims it at its own snapshots.
+  memoryBytes: ({ byBatchId }) => byBatchId.size * batchRowBytes,
   figures: ({ lastSeq }) => ({ entries: lastSeq }),
 });

@@ -141,5 +141,6 @@ export const counters = machine(countersSlot, {
   },
   changes: undefined,
   raised: state => state,
+  memoryBytes: ({ table }) => table.size * 300,
   figures: ({ table }) => ({ counters: table.size }),
 });
