@@ -15,6 +15,8 @@ type Options = {
 };
 
 const microsecondsPerMs = 1000;
+/** Twice the gateway's own deadline. */
+const requestTimeoutMs = 10_000;
 
 /** `gossip-raft bench`: requests to a running client server, closed loop, and what they took. */
 export async function bench(options: Options): Promise<void> {
@@ -107,6 +109,9 @@ function send({ url, agent, request }: Pick<Load, 'url' | 'agent' | 'request'>):
     const headers = { 'content-type': type, 'content-length': body.length };
     const outgoing = requestOver(`${url}${path}`, { agent, method, headers }, response => {
       response.resume();
+      response.once('error', ({ message }) =>
+        reject(new StartupError(`the response from ${url} is incomplete (${message})`)),
+      );
       response.once('end', () => {
         if ((response.statusCode ?? 500) < 300) resolve();
         else reject(new StartupError(`${url} answered ${response.statusCode}`));
@@ -115,6 +120,11 @@ function send({ url, agent, request }: Pick<Load, 'url' | 'agent' | 'request'>):
     outgoing.once('error', ({ message }) =>
       reject(new StartupError(`${url} cannot be reached (${message}); start a cluster first`)),
     );
+    const timer = setTimeout(
+      () => outgoing.destroy(new Error(`no response within ${requestTimeoutMs} ms`)),
+      requestTimeoutMs,
+    );
+    outgoing.once('close', () => clearTimeout(timer));
     outgoing.end(body);
   });
 }

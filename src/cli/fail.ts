@@ -1,4 +1,5 @@
 import { writeSync } from 'node:fs';
+import { InvalidArgumentError } from '../errors/arguments.ts';
 import { ClusterError } from '../errors/cluster-error.ts';
 import { StartupError } from '../errors/startup-error.ts';
 import { escapeMultiline } from '../events/control-characters.ts';
@@ -22,6 +23,7 @@ export function fail(error: unknown): never {
 const isWorded = (error: unknown): error is Error =>
   error instanceof StartupError ||
   error instanceof ClusterError ||
+  error instanceof InvalidArgumentError ||
   error instanceof RequestProblem ||
   (error instanceof Error && 'syscall' in error && 'code' in error);
 

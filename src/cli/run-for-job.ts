@@ -1,10 +1,21 @@
 import { spawn } from 'node:child_process';
-import { text } from 'node:stream/consumers';
-import type { Job, JobEnded } from '../jobs/job.ts';
+import type { Readable } from 'node:stream';
+import { type Job, type JobEnded, UnrecoverableError } from '../jobs/job.ts';
 
 /** A command that does not end on SIGTERM is killed then. */
 const graceMs = 10_000;
+/** A command keeps its worker slot until SIGKILL has taken effect. */
+export const commandAbortGraceMs = graceMs + 2000;
 const errorMaxLength = 2000;
+/** Far above the result limit, because whitespace in JSON output is not stored. */
+const outputMaxLength = 1024 * 1024;
+
+const runningCommands = new Set<() => void>();
+
+/** Commands have their own process groups, so they would outlive the worker. */
+export function killRunningCommands(): void {
+  for (const kill of runningCommands) kill();
+}
 
 /**
  * Runs a command for a job: its payload as JSON on stdin, the rest in the environment. Resolves
@@ -29,14 +40,20 @@ export async function runForJob(command: string, job: Job, signal: AbortSignal):
       // It has ended.
     }
   };
+  const forceKill = (): void => {
+    kill('SIGKILL');
+    // A process that left the group may hold the pipes open indefinitely.
+    child.stdout.destroy();
+    child.stderr.destroy();
+  };
   const end = (): void => {
     // Somebody else gets the job at once: there is no more time to end by itself.
     if ((signal.reason as JobEnded).reason === 'closed') {
-      kill('SIGKILL');
+      forceKill();
       return;
     }
     kill('SIGTERM');
-    setTimeout(() => kill('SIGKILL'), graceMs).unref();
+    setTimeout(forceKill, graceMs).unref();
   };
   signal.addEventListener('abort', end, { once: true });
   const ended = new Promise<string | undefined>((resolve, reject) => {
@@ -46,14 +63,35 @@ export async function runForJob(command: string, job: Job, signal: AbortSignal):
   // Who does not read its payload closes the pipe.
   child.stdin.on('error', () => undefined);
   child.stdin.end(job.dataText);
-  const [problem, written, complaint] = await Promise.all([
+  runningCommands.add(forceKill);
+  const [problem, stdout, stderr] = await Promise.all([
     ended,
-    text(child.stdout),
-    text(child.stderr),
-  ]);
-  signal.removeEventListener('abort', end);
-  if (problem === undefined) return resultIn(written);
-  throw new Error(`${problem}: ${complaint.trim().slice(-errorMaxLength)}`);
+    readTail(child.stdout),
+    readTail(child.stderr),
+  ]).finally(() => {
+    runningCommands.delete(forceKill);
+    signal.removeEventListener('abort', end);
+  });
+  if (problem !== undefined) {
+    throw new Error(`${problem}: ${stderr.text.trim().slice(-errorMaxLength)}`);
+  }
+  if (!stdout.isTruncated) return resultIn(stdout.text);
+  throw new UnrecoverableError(
+    `the result cannot be stored: stdout exceeds ${outputMaxLength} characters; log to stderr`,
+  );
+}
+
+/** Drains a stream in bounded memory and keeps its end. */
+async function readTail(stream: Readable): Promise<{ text: string; isTruncated: boolean }> {
+  let text = '';
+  let isTruncated = false;
+  for await (const chunk of stream.setEncoding('utf8')) {
+    text += chunk;
+    if (text.length <= outputMaxLength) continue;
+    text = text.slice(-2 * errorMaxLength);
+    isTruncated = true;
+  }
+  return { text, isTruncated };
 }
 
 function resultIn(written: string): unknown {

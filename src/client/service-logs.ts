@@ -27,6 +27,10 @@ export type ServiceLogs = {
 
 const answerMaxMs = 2000;
 const reopenAfterMs = 1000;
+/** The longest pause within an agent's response, unless the caller follows the logs. */
+const idleMaxMs = 10_000;
+
+class AgentTimeoutError extends Error {}
 
 /** What instances have written, wherever they run, or have run in the last days. */
 export async function readLogs(client: ClusterClient, choice: LogChoice): Promise<ServiceLogs> {
@@ -42,7 +46,7 @@ export async function readLogs(client: ClusterClient, choice: LogChoice): Promis
   const text = new PassThrough();
   const gone = new AbortController();
   text.once('close', () => gone.abort());
-  const copy = copierTo(text, count, gone.signal);
+  const copy = copierTo(text, count, gone.signal, choice.follows);
   const follow = async ({ node, answer }: (typeof sources)[number]): Promise<void> => {
     await copy(answer);
     while (choice.follows && !gone.signal.aborted) {
@@ -91,6 +95,8 @@ async function open(door: NodeDoor, choice: LogChoice): Promise<IncomingMessage>
   try {
     const signal = AbortSignal.timeout(answerMaxMs);
     const [answer] = (await once(asked, 'response', { signal })) as [IncomingMessage];
+    // A followed log may be idle indefinitely, so only TCP can detect an agent that is gone.
+    asked.setSocketKeepAlive(true, idleMaxMs);
     if (answer.statusCode === 200) return answer;
     throw new Error(`${door.address} answers with ${answer.statusCode}`);
   } catch (error) {
@@ -100,30 +106,48 @@ async function open(door: NodeDoor, choice: LogChoice): Promise<IncomingMessage>
 }
 
 /** Copies what agents answer, as long as somebody reads it; what breaks off has ended. */
-function copierTo(text: PassThrough, count: number, signal: AbortSignal) {
+function copierTo(text: PassThrough, count: number, signal: AbortSignal, follows: boolean) {
   const names = new Set<string>();
   return async (answer: IncomingMessage | undefined): Promise<void> => {
     if (answer === undefined || signal.aborted) return;
     try {
-      for await (const line of linesOf(addAbortSignal(signal, answer))) {
+      for await (const line of linesOf(addAbortSignal(signal, answer), follows)) {
         const { instance, line: written } = JSON.parse(line) as OutputLine;
         names.add(instance);
         const isOneOfMany = Math.max(count, names.size) > 1;
         const told = `${isOneOfMany ? `${instance} | ` : ''}${written}\n`;
         if (!text.write(told)) await once(text, 'drain', { signal });
       }
-    } catch {
-      // Either side has gone.
+    } catch (error) {
+      reportTimeout(error, text);
     }
   };
 }
 
-async function* linesOf(stream: Readable): AsyncGenerator<string> {
+/** Any other error means that the reader or the agent disconnected. */
+function reportTimeout(error: unknown, text: PassThrough): void {
+  if (error instanceof AgentTimeoutError) text.write(`gossip-raft: ${error.message}\n`);
+}
+
+async function* linesOf(stream: Readable, follows: boolean): AsyncGenerator<string> {
+  const message = `these logs are incomplete: an agent sent nothing for ${idleMaxMs} ms`;
+  const startTimer = () =>
+    follows
+      ? undefined
+      : setTimeout(() => stream.destroy(new AgentTimeoutError(message)), idleMaxMs);
   let rest = '';
+  let timer = startTimer();
   stream.setEncoding('utf8');
-  for await (const chunk of stream) {
-    const lines = `${rest}${chunk}`.split('\n');
-    rest = lines.pop() ?? '';
-    yield* lines;
+  try {
+    for await (const chunk of stream) {
+      // Time spent waiting for a slow reader does not count against the agent.
+      clearTimeout(timer);
+      const lines = `${rest}${chunk}`.split('\n');
+      rest = lines.pop() ?? '';
+      yield* lines;
+      timer = startTimer();
+    }
+  } finally {
+    clearTimeout(timer);
   }
 }

@@ -1,8 +1,9 @@
 import type { ClusterClient } from '../client/cluster-client.ts';
 import { JobClaims } from '../client/job-claims.ts';
 import { type FoundJob, RestingJobs } from '../client/resting-jobs.ts';
+import { Turns } from '../client/turns.ts';
 import { readStoredJson } from '../codec/stored-json.ts';
-import type { ClusterError } from '../errors/cluster-error.ts';
+import { ClusterError } from '../errors/cluster-error.ts';
 import { abortProblem } from '../gateway/abort-problem.ts';
 import { addedJobs, claimedJob, type JobBody, wholeJobText } from '../gateway/job-body.ts';
 import { jobNotFound, wrongState } from '../gateway/job-problems.ts';
@@ -21,6 +22,7 @@ import { writtenValue } from '../gateway/written-json.ts';
 import type { Steering } from '../machines/jobs/steering.ts';
 import type { Answer, Operation } from '../machines/machines.ts';
 import { only } from '../machines/transaction.ts';
+import { timerMaxMs } from '../words.ts';
 import {
   type AddedJob,
   type ClaimWish,
@@ -31,19 +33,25 @@ import {
   type Held,
   type HoldState,
   type JobDoor,
+  type JobReadLimits,
   type QueueBody,
   type Settled,
 } from './door.ts';
+import { waitAtMost } from './time-limit.ts';
 
 const byLease = { consistency: 'lease' } as const;
 /** A watch that cannot go on begins anew then. */
 const anewMs = 300;
+const concurrentReadsMax = 50;
+/** Lets the client's own, more specific timeout error arrive first. */
+const timeoutMarginMs = 100;
 
 /** Over gRPC, to whoever leads. */
 export class ClusterDoor implements JobDoor {
   readonly #client: ClusterClient;
   readonly #claims: JobClaims;
   readonly #resting: RestingJobs;
+  readonly #reads = new Turns(concurrentReadsMax);
 
   readonly #ownsClient: boolean;
   readonly #timeoutMs: number;
@@ -51,7 +59,7 @@ export class ClusterDoor implements JobDoor {
   /** Whoever owns its client closes it, too. */
   constructor(client: ClusterClient, { ownsClient = false, patienceMs = doorPatienceMs } = {}) {
     this.#client = client;
-    this.#timeoutMs = patienceMs;
+    this.#timeoutMs = Math.min(Math.ceil(patienceMs), timerMaxMs);
     this.#ownsClient = ownsClient;
     this.#claims = new JobClaims(client);
     this.#resting = new RestingJobs(client);
@@ -69,15 +77,44 @@ export class ClusterDoor implements JobDoor {
     return addedJobs(wanted, await this.#do({ op: 'jobs.add', jobs: wanted }));
   }
 
-  async get(id: string, { waitMs }: { readonly waitMs: number }): Promise<JobBody | undefined> {
-    const rested = await this.#resting.wait(id, AbortSignal.timeout(waitMs));
-    const job = rested === undefined ? await this.#find(id) : rested.job;
+  async get(id: string, { waitMs, limitMs }: JobReadLimits): Promise<JobBody | undefined> {
+    const deadlineMs = performance.now() + limitMs;
+    const rested = waitMs === 0 ? undefined : await this.#waitUntilFinished(id, waitMs);
+    const job =
+      rested === undefined ? await this.#find(id, deadlineMs - performance.now()) : rested.job;
     return job && (JSON.parse(wholeJobText(job)) as JobBody);
   }
 
-  async #find(id: string): Promise<FoundJob | undefined> {
-    const { answer } = await this.#client.query('jobs.get', { id }, byLease, this.#timeoutMs);
+  async #waitUntilFinished(id: string, waitMs: number): ReturnType<RestingJobs['wait']> {
+    try {
+      return await waitAtMost(waitMs, this.#resting.wait(id, AbortSignal.timeout(waitMs)));
+    } catch (error) {
+      // The shared watch has its own timeout. The read that follows applies the caller's.
+      if (error instanceof ClusterError) return undefined;
+      throw error;
+    }
+  }
+
+  async #find(id: string, limitMs: number): Promise<FoundJob | undefined> {
+    const { answer } = await this.#read(Math.min(limitMs, this.#timeoutMs), timeoutMs =>
+      this.#client.query('jobs.get', { id }, byLease, timeoutMs),
+    );
     return answer.found;
+  }
+
+  /** The limit includes the time spent waiting behind other reads and finding the cluster. */
+  async #read<Response>(
+    limitMs: number,
+    query: (timeoutMs: number) => Promise<Response>,
+  ): Promise<Response> {
+    const deadlineMs = performance.now() + limitMs;
+    const reading = this.#reads.take(async () => {
+      const leftMs = Math.floor(deadlineMs - performance.now());
+      return leftMs > 0 ? await query(leftMs) : undefined;
+    });
+    const response = await waitAtMost(limitMs + timeoutMarginMs, reading);
+    if (response !== undefined) return response;
+    throw new ClusterError('noLeader', 'no leader responded before the deadline');
   }
 
   async steer(id: string, action: Exclude<Steering, 'remove'>): Promise<void> {
@@ -91,7 +128,9 @@ export class ClusterDoor implements JobDoor {
 
   async queue(name: string): Promise<QueueBody> {
     const asked = { queue: name };
-    const { answer } = await this.#client.query('jobs.queues', asked, byLease, this.#timeoutMs);
+    const { answer } = await this.#read(this.#timeoutMs, timeoutMs =>
+      this.#client.query('jobs.queues', asked, byLease, timeoutMs),
+    );
     const [queue] = answer.queues;
     if (queue === undefined) throw new Error('every name is a queue');
     return queueBody(queue);

@@ -21,6 +21,19 @@ export type HoldState = 'held' | 'cancelled' | 'lost';
 /** A job that a worker has got; over gRPC with its payload as it was written, too. */
 export type HandedJob = ClaimedBody & { readonly payloadText?: string };
 
+export type JobReadLimits = {
+  /** The longest wait for a terminal state. The read may return an unfinished job earlier. */
+  readonly waitMs: number;
+  /** Bounds the whole call, if that is less than `waitMs` plus the request timeout. */
+  readonly limitMs: number;
+};
+
+export type BackendOptions = {
+  readonly patienceMs?: number;
+  /** Cancels HTTP requests. gRPC requests end when their client is closed. */
+  readonly signal?: AbortSignal;
+};
+
 export type ClaimWish = {
   readonly worker: string;
   readonly queues: readonly string[];
@@ -52,8 +65,8 @@ export type EventListener = {
  */
 export type JobDoor = {
   add(jobs: readonly WrittenJob[]): Promise<readonly AddedJob[]>;
-  /** Undefined when there is none. Waits until it is at rest, or so long. */
-  get(id: string, options: { readonly waitMs: number }): Promise<JobBody | undefined>;
+  /** Undefined if the job does not exist. */
+  get(id: string, limits: JobReadLimits): Promise<JobBody | undefined>;
   steer(id: string, action: Exclude<Steering, 'remove'>): Promise<void>;
   queue(name: string): Promise<QueueBody>;
   configure(queue: string, settings: WrittenSettings): Promise<void>;

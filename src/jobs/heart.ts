@@ -1,13 +1,24 @@
 import { jobsPerClaimMax } from '../machines/jobs/working.ts';
 import type { Held, HoldState, JobDoor } from './door.ts';
 
-export type HeldJob = Held & { readonly leaseMs: number };
+export type HeldJob = Held & {
+  readonly leaseMs: number;
+  /** The last renewal by `processNowMs`, for a job taken over from another renewer. */
+  readonly renewedAtMs?: number;
+};
+/** Leases that the cluster extended, and the `processNowMs` at which the request was sent. */
+export type LeaseRenewals = { readonly tokens: readonly number[]; readonly atMs: number };
 /** Jobs that a worker has got, and those that it has no more. */
 export type ToHeart =
   | { readonly type: 'begin'; readonly jobs: readonly HeldJob[] }
   | { readonly type: 'end'; readonly tokens: readonly number[] };
 /** The worker has the job no longer. */
 export type FromHeart = { readonly token: number; readonly standing: Exclude<HoldState, 'held'> };
+
+export type RenewerMessage = FromHeart | LeaseRenewals | 'ready';
+
+/** Monotonic milliseconds with the same origin in every thread. */
+export const processNowMs = (): number => Number(process.hrtime.bigint()) / 1e6;
 
 /** Cancelled jobs are noticed within this time. */
 const lookEveryMs = 500;
@@ -27,15 +38,22 @@ export class Heart {
   readonly #tell: (lost: FromHeart) => void;
   readonly #jobs = new Map<number, Beating>();
   readonly #timer: NodeJS.Timeout;
-  #isLooking = false;
+  readonly #onRenewed: (renewals: LeaseRenewals) => void;
+  /** Tracked per kind, so that an unanswered status poll does not delay renewals. */
+  readonly #inFlight = new Set<'renew' | 'poll'>();
 
-  constructor(door: JobDoor, tell: (lost: FromHeart) => void) {
+  constructor(
+    door: JobDoor,
+    tell: (lost: FromHeart) => void,
+    onRenewed: (renewals: LeaseRenewals) => void = () => undefined,
+  ) {
+    this.#onRenewed = onRenewed;
     this.#door = door;
     this.#tell = tell;
     this.#timer = setInterval(() => {
       // A cluster that is cut off lets each question wait, and somebody else has the job by then.
       this.#loseOverdue();
-      if (!this.#isLooking) this.#look().catch(() => undefined);
+      this.#look().catch(() => undefined);
     }, lookEveryMs);
   }
 
@@ -44,10 +62,10 @@ export class Heart {
       for (const token of word.tokens) this.#jobs.delete(token);
       return;
     }
-    const sinceMs = performance.now();
+    const sinceMs = processNowMs();
     for (const job of word.jobs) {
       const beating = { ...job, sinceMs, renewsAtMs: 0, lostAtMs: 0 };
-      this.#trust(beating, sinceMs);
+      this.#trust(beating, job.renewedAtMs ?? sinceMs);
       this.#jobs.set(job.token, beating);
     }
   }
@@ -62,27 +80,31 @@ export class Heart {
   }
 
   async #look(): Promise<void> {
-    const nowMs = performance.now();
+    const nowMs = processNowMs();
     const old = [...this.#jobs.values()].filter(
       ({ sinceMs }) => nowMs - sinceMs >= lookEveryMs / 2,
     );
     const due = old.filter(({ renewsAtMs }) => renewsAtMs <= nowMs + lookEveryMs);
-    const others = old.filter(job => !due.includes(job));
-    this.#isLooking = true;
-    await Promise.allSettled([
-      ...piecesOf(due).map(jobs => this.#renew(jobs)),
-      ...piecesOf(others).map(jobs => this.#ask(jobs)),
-    ]);
-    this.#isLooking = false;
+    const others = old.filter(({ renewsAtMs }) => renewsAtMs > nowMs + lookEveryMs);
+    await Promise.all([this.#send('renew', due), this.#send('poll', others)]);
+  }
+
+  async #send(kind: 'renew' | 'poll', jobs: readonly Beating[]): Promise<void> {
+    if (this.#inFlight.has(kind)) return;
+    this.#inFlight.add(kind);
+    await Promise.allSettled(
+      piecesOf(jobs).map(chunk => (kind === 'renew' ? this.#renew(chunk) : this.#ask(chunk))),
+    );
+    this.#inFlight.delete(kind);
   }
 
   #loseOverdue(): void {
-    const nowMs = performance.now();
+    const nowMs = processNowMs();
     for (const job of this.#jobs.values()) if (job.lostAtMs <= nowMs) this.#lose(job, 'lost');
   }
 
   async #renew(jobs: readonly Beating[]): Promise<void> {
-    const askedAtMs = performance.now();
+    const askedAtMs = processNowMs();
     const words = jobs.map(({ id, token }) => ({ action: 'heartbeat', id, token }) as const);
     const answers = await this.#door.settle(words);
     for (const [at, job] of jobs.entries()) {
@@ -90,6 +112,8 @@ export class Heart {
       if (accepted) this.#trust(job, askedAtMs);
       else this.#lose(job, cancelled ? 'cancelled' : 'lost');
     }
+    const tokens = jobs.filter((_, at) => answers[at]?.accepted).map(({ token }) => token);
+    this.#onRenewed({ tokens, atMs: askedAtMs });
   }
 
   async #ask(jobs: readonly Beating[]): Promise<void> {

@@ -1,29 +1,49 @@
 import { Worker as Thread } from 'node:worker_threads';
-import type { DoorAddress } from './door.ts';
-import type { FromHeart, HeldJob, ToHeart } from './heart.ts';
+import type { JobDoor } from './door.ts';
+import {
+  type FromHeart,
+  Heart,
+  type HeldJob,
+  processNowMs,
+  type RenewerMessage,
+  type ToHeart,
+} from './heart.ts';
 
-const againMs = 1000;
+const restartMinMs = 1000;
+const restartMaxMs = 60_000;
+
+type RenewalListener = {
+  readonly onLost: (lost: FromHeart) => void;
+  /** Called when renewal moves to the worker's own event loop. */
+  readonly onThreadFailure: (error: Error) => void;
+};
 
 /**
  * The heart of a worker, as its worker sees it. It beats before there are jobs: to begin takes
  * time.
  */
 export class Heartbeats {
-  readonly #address: DoorAddress;
-  readonly #lost: (lost: FromHeart) => void;
+  readonly #door: JobDoor;
+  readonly #listener: RenewalListener;
   readonly #jobs = new Map<number, HeldJob>();
-  #thread: Thread;
+  #thread: Thread | undefined;
+  /** Renews leases on this event loop from a thread's failure until its replacement is ready. */
+  #fallback: Heart | undefined;
+  #restartMs = restartMinMs;
   #ended: number[] = [];
   #isClosed = false;
 
-  constructor(address: DoorAddress, lost: (lost: FromHeart) => void) {
-    this.#address = address;
-    this.#lost = lost;
-    this.#thread = this.#start();
+  constructor(door: JobDoor, listener: RenewalListener) {
+    this.#door = door;
+    this.#listener = listener;
+    this.#start();
   }
 
   begin(jobs: readonly HeldJob[]): void {
-    for (const job of jobs) this.#jobs.set(job.token, job);
+    const renewedAtMs = processNowMs();
+    for (const { id, token, leaseMs } of jobs) {
+      this.#jobs.set(token, { id, token, leaseMs, renewedAtMs });
+    }
     this.#say({ type: 'begin', jobs });
   }
 
@@ -40,29 +60,65 @@ export class Heartbeats {
 
   async close(): Promise<void> {
     this.#isClosed = true;
-    await this.#thread.terminate();
+    this.#fallback?.close();
+    await this.#thread?.terminate();
   }
 
-  #start(): Thread {
-    const thread = new Thread(new URL('./heart-thread.js', import.meta.url), {
-      workerData: this.#address,
-    });
-    thread.on('message', this.#lost);
-    // Out of memory, say: another one goes on.
-    thread.on('error', () => undefined);
-    thread.once('exit', () => {
-      setTimeout(() => this.#startAgain(), againMs).unref();
-    });
-    return thread;
-  }
-
-  #startAgain(): void {
+  #start(): void {
     if (this.#isClosed) return;
-    this.#thread = this.#start();
+    try {
+      this.#thread = new Thread(new URL('./heart-thread.js', import.meta.url), {
+        workerData: this.#door.address,
+      });
+    } catch (error) {
+      // Deferred so that the caller of `new Worker` can attach its error listener first.
+      setImmediate(() => this.#fallBack(error));
+      return;
+    }
+    let failure: unknown;
+    this.#thread.on('message', (message: RenewerMessage) => this.#receive(message));
+    this.#thread.on('error', error => {
+      failure = error;
+    });
+    this.#thread.once('exit', code => this.#fallBack(failure ?? `exit code ${code}`));
+  }
+
+  #fallBack(cause: unknown): void {
+    if (this.#isClosed) return;
+    setTimeout(() => this.#start(), this.#restartMs).unref();
+    this.#restartMs = Math.min(restartMaxMs, 2 * this.#restartMs);
+    if (this.#fallback !== undefined) return;
+    const receive = (message: RenewerMessage): void => this.#receive(message);
+    this.#handOver(new Heart(this.#door, receive, receive));
+    const message =
+      `the lease renewal thread failed (${String(cause)}). Until it restarts, leases are renewed ` +
+      "on the worker's event loop, so a handler that blocks the loop can lose its job.";
+    this.#listener.onThreadFailure(new Error(message, { cause }));
+  }
+
+  /** Passes all jobs to `fallback`, or back to the thread if it is undefined. */
+  #handOver(fallback: Heart | undefined): void {
+    this.#fallback?.close();
+    this.#fallback = fallback;
     this.#say({ type: 'begin', jobs: [...this.#jobs.values()] });
   }
 
+  #receive(message: RenewerMessage): void {
+    if (message === 'ready') {
+      if (this.#fallback !== undefined) this.#handOver(undefined);
+    } else if ('standing' in message) {
+      this.#jobs.delete(message.token);
+      this.#listener.onLost(message);
+    } else {
+      for (const token of message.tokens) {
+        const job = this.#jobs.get(token);
+        if (job !== undefined) this.#jobs.set(token, { ...job, renewedAtMs: message.atMs });
+      }
+    }
+  }
+
   #say(word: ToHeart): void {
-    this.#thread.postMessage(word);
+    if (this.#fallback === undefined) this.#thread?.postMessage(word);
+    else this.#fallback.hear(word);
   }
 }

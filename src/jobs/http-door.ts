@@ -1,5 +1,6 @@
 import { randomUUID } from 'node:crypto';
 import { setTimeout as wait } from 'node:timers/promises';
+import { parseGatewayUrl } from '../addresses.ts';
 import { ClusterError, type ClusterErrorCode, clusterErrors } from '../errors/cluster-error.ts';
 import type { ClaimedBody, JobBody } from '../gateway/job-body.ts';
 import type { WrittenJob } from '../gateway/new-jobs.ts';
@@ -9,6 +10,7 @@ import type { Said } from '../gateway/worker-words.ts';
 import type { Steering } from '../machines/jobs/steering.ts';
 import {
   type AddedJob,
+  type BackendOptions,
   type ClaimWish,
   type DoorAddress,
   doorPatienceMs,
@@ -16,10 +18,12 @@ import {
   type Held,
   type HoldState,
   type JobDoor,
+  type JobReadLimits,
   type QueueBody,
   type Settled,
 } from './door.ts';
 import { HttpEvents } from './http-events.ts';
+import { exchange } from './http-exchange.ts';
 
 const retryMs = 200;
 /**
@@ -27,22 +31,37 @@ const retryMs = 200;
  * its lease. So it is short.
  */
 const claimWaitMaxMs = 2000;
-const restWaitMaxMs = 60_000;
+/** Below the 60 s read timeout of a default nginx. */
+const restWaitMaxMs = 30_000;
+/** An unanswered attempt is abandoned after this time, plus the duration of its long poll. */
+const attemptMaxMs = 30_000;
+/** Short enough to retry a renewal on another connection before a default lease expires. */
+const settleAttemptMaxMs = 10_000;
+const gatewayDeadlineMaxMs = 5000;
+/** The gateway times out first, because it knows whether a write can still commit. */
+const gatewayDeadlineShare = 0.9;
+/** The gateway waits in whole seconds; a shorter wait is polled. */
+const pollMs = 100;
 
 type Asked = {
   readonly method: 'GET' | 'POST' | 'PATCH' | 'DELETE';
   readonly path: string;
   readonly body?: unknown;
+  /** How long the gateway holds the request open on purpose. */
+  readonly waitMs?: number;
+  readonly attemptMs?: number;
 };
 
 /** Over HTTP, by a client server. */
 export class HttpDoor implements JobDoor {
   readonly #url: string;
   readonly #patienceMs: number;
+  readonly #signal: AbortSignal | undefined;
 
-  constructor(url: string, { patienceMs = doorPatienceMs } = {}) {
+  constructor(url: string, { patienceMs = doorPatienceMs, signal }: BackendOptions = {}) {
+    this.#signal = signal;
     this.#patienceMs = patienceMs;
-    this.#url = url.replace(/\/$/, '');
+    this.#url = parseGatewayUrl(url) ?? url;
   }
 
   get address(): DoorAddress {
@@ -58,14 +77,18 @@ export class HttpDoor implements JobDoor {
     return [{ id, state, ...(duplicate ? { duplicate } : {}) }];
   }
 
-  async get(id: string, { waitMs }: { readonly waitMs: number }): Promise<JobBody | undefined> {
-    const seconds = Math.ceil(Math.min(waitMs, restWaitMaxMs) / 1000);
-    const path = `${pathOf(id)}?wait=${seconds}`;
-    const found = this.#ask({ method: 'GET', path }) as Promise<JobBody>;
-    return found.catch(error => {
+  async get(id: string, { waitMs, limitMs }: JobReadLimits): Promise<JobBody | undefined> {
+    const deadlineMs = performance.now() + limitMs;
+    const seconds = Math.floor(Math.min(waitMs, restWaitMaxMs) / 1000);
+    if (seconds === 0 && waitMs > 0) await wait(Math.min(waitMs, pollMs));
+    const read = { method: 'GET', path: pathOf(id) } as const;
+    const longPoll = { ...read, path: `${read.path}?wait=${seconds}`, waitMs: 1000 * seconds };
+    try {
+      return (await this.#ask(longPoll, { deadlineMs, retry: read })) as JobBody;
+    } catch (error) {
       if (error instanceof RequestProblem && error.code === 'jobNotFound') return undefined;
       throw error;
-    });
+    }
   }
 
   async steer(id: string, action: Exclude<Steering, 'remove'>): Promise<void> {
@@ -89,12 +112,20 @@ export class HttpDoor implements JobDoor {
   ): Promise<readonly ClaimedBody[]> {
     if (signal.aborted) return [];
     const body = { ...wish, waitMs: Math.min(waitMs, claimWaitMaxMs) };
-    const answer = await this.#once({ method: 'POST', path: '/v1/jobs/claim', body }, {});
+    const answer = await this.#once(
+      { method: 'POST', path: '/v1/jobs/claim', body, waitMs: body.waitMs },
+      {},
+    );
     return (answer as { readonly jobs: readonly ClaimedBody[] }).jobs;
   }
 
   async settle(jobs: readonly Said[]): Promise<readonly Settled[]> {
-    const answer = await this.#ask({ method: 'POST', path: '/v1/jobs/settle', body: { jobs } });
+    const answer = await this.#ask({
+      method: 'POST',
+      path: '/v1/jobs/settle',
+      body: { jobs },
+      attemptMs: settleAttemptMaxMs,
+    });
     return (answer as { readonly jobs: readonly Settled[] }).jobs;
   }
 
@@ -115,38 +146,53 @@ export class HttpDoor implements JobDoor {
   close(): void {}
 
   /** Again and again under one key, so that it counts once. */
-  async #ask(asked: Asked): Promise<unknown> {
-    const endsAt = Date.now() + this.#patienceMs;
-    const key = asked.method === 'GET' ? {} : { 'idempotency-key': randomUUID() };
-    for (;;) {
+  async #ask(
+    asked: Asked,
+    { deadlineMs = Number.POSITIVE_INFINITY, retry = asked } = {},
+  ): Promise<unknown> {
+    // A timeout of 0 means one attempt without retries.
+    const limitMs = (asked.waitMs ?? 0) + (this.#patienceMs || attemptMaxMs);
+    let endsAtMs = Math.min(deadlineMs, performance.now() + limitMs);
+    const key = createIdempotencyHeader(asked);
+    let unknownOutcome: ClusterError | undefined;
+    for (let request = asked; ; request = retry) {
       try {
-        return await this.#once(asked, key);
+        return await this.#once(request, key, endsAtMs - performance.now());
       } catch (error) {
-        const mayPass = error instanceof ClusterError && passing.has(error.code);
-        if (!mayPass || Date.now() > endsAt) throw error;
+        if (!(error instanceof ClusterError)) throw error;
+        // A rejected retry does not prove that an earlier attempt had no effect.
+        if (error.outcome === 'unknown') unknownOutcome = error;
+        endsAtMs = Math.min(endsAtMs, performance.now() + this.#patienceMs);
+        if (!this.#canRetry(error, endsAtMs)) throw unknownOutcome ?? error;
         await wait(retryMs);
       }
     }
   }
 
-  async #once(
-    { method, path, body }: Asked,
-    more: Readonly<Record<string, string>>,
-  ): Promise<unknown> {
-    const type = body === undefined ? {} : { 'content-type': 'application/json' };
-    const headers = { 'x-gossip-raft': '1', ...type, ...more };
-    const sent = body === undefined ? {} : { body: JSON.stringify(body) };
-    const response = await fetch(`${this.#url}${path}`, { method, headers, ...sent }).catch(
-      (error: Error) => {
-        const { message } = (error.cause as Error | undefined) ?? error;
-        const text = `no client server answers at ${this.#url} (${message})`;
-        throw new ClusterError('serverUnreachable', text);
-      },
+  /** A retry needs time for the pause and for the request. */
+  #canRetry({ code }: ClusterError, endsAtMs: number): boolean {
+    return (
+      passing.has(code) && !this.#signal?.aborted && performance.now() + 2 * retryMs < endsAtMs
     );
-    const text = await response.text().catch(({ message }: Error) => {
-      throw new ClusterError('outcomeUnknown', `the answer broke off (${message})`);
+  }
+
+  async #once(
+    { method, path, body, waitMs = 0, attemptMs = attemptMaxMs }: Asked,
+    more: Readonly<Record<string, string>>,
+    leftMs = Number.POSITIVE_INFINITY,
+  ): Promise<unknown> {
+    const responseMs = Math.max(1, Math.min(leftMs - waitMs, attemptMs));
+    const gatewayMs = Math.min(gatewayDeadlineMaxMs, Math.ceil(gatewayDeadlineShare * responseMs));
+    const type = body === undefined ? {} : { 'content-type': 'application/json' };
+    const { status, text } = await exchange(this.#url, {
+      method,
+      path,
+      headers: { 'x-gossip-raft': '1', 'x-deadline-ms': String(gatewayMs), ...type, ...more },
+      body: body === undefined ? null : JSON.stringify(body),
+      timeoutMs: waitMs + responseMs,
+      signal: this.#signal,
     });
-    if (!response.ok) throw problemIn(response.status, text);
+    if (status >= 300) throw problemIn(status, text);
     return JSON.parse(text);
   }
 }
@@ -158,6 +204,8 @@ const passing: ReadonlySet<ClusterErrorCode> = new Set([
   'outcomeUnknown',
   'serverUnreachable',
 ]);
+const createIdempotencyHeader = ({ method }: Asked): Record<string, string> =>
+  method === 'GET' ? {} : { 'idempotency-key': randomUUID() };
 const pathOf = (id: string): string => `/v1/jobs/${encodeURIComponent(id)}`;
 
 /** What a client server has answered, as it would be thrown over gRPC. */

@@ -14,6 +14,7 @@
  * ```
  */
 export { connect } from '../client/index.ts';
+export { InvalidArgumentError } from '../errors/arguments.ts';
 export { ClusterError } from '../errors/cluster-error.ts';
 export type { JobBody } from '../gateway/job-body.ts';
 export { RequestProblem } from '../gateway/problem.ts';

@@ -1,3 +1,5 @@
+import { z } from 'zod';
+import { assertArgument, optionsSchema } from '../errors/arguments.ts';
 import type { HandedJob } from './door.ts';
 
 /** A job, as its handler gets it. */
@@ -52,11 +54,15 @@ export class RetryError extends Error {
   override readonly name = 'RetryError';
   readonly delayMs: number;
 
-  constructor(message: string, { delayMs }: { readonly delayMs: number }) {
+  constructor(message: string, options: { readonly delayMs: number }) {
     super(message);
-    this.delayMs = delayMs;
+    assertArgument('new RetryError', 'options', retryOptionsSchema, options);
+    this.delayMs = options.delayMs;
   }
 }
+const retryOptionsSchema = optionsSchema({
+  delayMs: z.custom(value => typeof value === 'number', { error: 'expected a number' }).nullish(),
+});
 
 /** Why the signal of a handler was raised. */
 export class JobEnded extends Error {
@@ -65,6 +71,7 @@ export class JobEnded extends Error {
 
   constructor(reason: JobEnded['reason']) {
     super(sentences[reason]);
+    assertArgument('new JobEnded', 'reason', reasonSchema, reason);
     this.reason = reason;
   }
 }
@@ -72,5 +79,6 @@ const sentences = {
   cancelled: 'somebody has cancelled the job',
   lost: 'the lease of the job is over, or another worker has it',
   timedOut: 'the attempt has taken longer than the job allows',
-  closed: 'the worker closes, and the job goes back to the queue',
+  closed: 'the worker is closing; the job is requeued unless its maxAttempts is 1',
 };
+const reasonSchema = z.enum(Object.keys(sentences));

@@ -1,15 +1,12 @@
 import { ClusterClient } from '../client/cluster-client.ts';
 import { ClusterDoor } from './cluster-door.ts';
-import type { DoorAddress, JobDoor } from './door.ts';
+import type { BackendOptions, DoorAddress, JobDoor } from './door.ts';
 import { HttpDoor } from './http-door.ts';
 
 /** A client of the servers, or the URL of a client server such as `http://127.0.0.1:8000`. */
 export type Cluster = ClusterClient | string;
 
-export const doorTo = (
-  cluster: Cluster,
-  options: { readonly patienceMs?: number } = {},
-): JobDoor =>
+export const doorTo = (cluster: Cluster, options: BackendOptions = {}): JobDoor =>
   typeof cluster === 'string' ? new HttpDoor(cluster, options) : new ClusterDoor(cluster, options);
 
 /** The same door once more, with connections of its own. */

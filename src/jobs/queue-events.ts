@@ -1,5 +1,8 @@
 import { EventEmitter } from 'node:events';
+import { assertArgument } from '../errors/arguments.ts';
+import { queueName } from '../gateway/job-fields.ts';
 import type { JobState } from '../machines/jobs/job.ts';
+import { clusterSchema, queueEventsOptionsSchema } from './argument-schemas.ts';
 import type { JobNews } from './door.ts';
 import { type Cluster, doorTo } from './open-door.ts';
 
@@ -12,8 +15,12 @@ type Events = { [State in JobState | 'removed']: [event: JobNews] } & { error: [
 export class QueueEvents extends EventEmitter<Events> {
   readonly #stop: () => void;
 
-  constructor(cluster: Cluster, queue: string) {
+  constructor(cluster: Cluster, queue: string);
+  constructor(cluster: Cluster, queue: string, options?: unknown) {
     super();
+    assertArgument('new QueueEvents', 'cluster', clusterSchema, cluster);
+    assertArgument('new QueueEvents', 'queue', queueName, queue);
+    assertArgument('new QueueEvents', 'options', queueEventsOptionsSchema, options);
     const door = doorTo(cluster);
     const stop = door.watch(queue, {
       heard: event => this.emit(event.state, event),

@@ -1,7 +1,20 @@
+import { assertArgument } from '../errors/arguments.ts';
 import type { JobBody } from '../gateway/job-body.ts';
+import { queueName } from '../gateway/job-fields.ts';
 import type { WrittenJob } from '../gateway/new-jobs.ts';
 import type { WrittenSettings } from '../gateway/queue-settings.ts';
 import { isAtRest, type JobState } from '../machines/jobs/job.ts';
+import {
+  assertJobId,
+  assertQueueSettings,
+  assertRequestFields,
+  bulkJobsSchema,
+  clusterSchema,
+  finishedOptionsSchema,
+  jobOptionsSchema,
+  jsonValueSchema,
+  queueOptionsSchema,
+} from './argument-schemas.ts';
 import type { AddedJob, JobDoor, QueueBody } from './door.ts';
 import { type Cluster, doorTo } from './open-door.ts';
 
@@ -11,6 +24,10 @@ export type JobOptions = Omit<WrittenJob, 'queue' | 'type' | 'payload' | 'runAt'
 };
 export type NewJobOfQueue<Data> = JobOptions & { readonly type: string; readonly data: Data };
 
+const longPollMaxMs = 30_000;
+/** Time that `finished` allows for reading the job once `waitMs` has passed. */
+const finalReadMaxMs = 2000;
+
 /** Adds jobs to one queue, and asks what has become of them. */
 export class Queue<Data = unknown> {
   readonly name: string;
@@ -18,18 +35,28 @@ export class Queue<Data = unknown> {
 
   /** An answer is waited for so long: 30 s, unless `patienceMs` says otherwise. */
   constructor(cluster: Cluster, name: string, options: { readonly patienceMs?: number } = {}) {
+    assertArgument('new Queue', 'cluster', clusterSchema, cluster);
+    assertArgument('new Queue', 'name', queueName, name);
+    assertArgument('new Queue', 'options', queueOptionsSchema, options);
     this.name = name;
     this.#door = doorTo(cluster, options);
   }
 
   /** Resolves when the job is on a majority's disks. */
   async add(type: string, data: Data, options: JobOptions = {}): Promise<AddedJob> {
-    const [added] = await this.addBulk([{ ...options, type, data }]);
+    assertRequestFields('Queue.add', 'data', jsonValueSchema, data);
+    assertRequestFields('Queue.add', 'options', jobOptionsSchema, options ?? {});
+    const [added] = await this.#add([{ ...options, type, data }]);
     return added as AddedJob;
   }
 
   /** All of them or none, up to 10,000. */
-  addBulk(jobs: readonly NewJobOfQueue<Data>[]): Promise<readonly AddedJob[]> {
+  async addBulk(jobs: readonly NewJobOfQueue<Data>[]): Promise<readonly AddedJob[]> {
+    assertRequestFields('Queue.addBulk', 'jobs', bulkJobsSchema, jobs);
+    return await this.#add(jobs);
+  }
+
+  #add(jobs: readonly NewJobOfQueue<Data>[]): Promise<readonly AddedJob[]> {
     return this.#door.add(
       jobs.map(({ data = null, runAt, ...job }) =>
         Object.assign(job, {
@@ -42,34 +69,44 @@ export class Queue<Data = unknown> {
   }
 
   /** All about a job, as `GET /v1/jobs/{id}` tells it; undefined when there is none. */
-  get(id: string): Promise<JobBody | undefined> {
-    return this.#door.get(id, { waitMs: 0 });
+  async get(id: string): Promise<JobBody | undefined> {
+    assertJobId('Queue.get', id);
+    return await this.#door.get(id, { waitMs: 0, limitMs: Number.POSITIVE_INFINITY });
   }
 
-  /** Resolves when the job is at rest, or after so long with how it is then. */
-  async finished(id: string, { waitMs = Number.POSITIVE_INFINITY } = {}): Promise<JobBody> {
-    const endsAt = Date.now() + waitMs;
+  /**
+   * Resolves when the job reaches a terminal state, or with its current state after `waitMs`
+   * (default: no limit). In an outage it rejects with a ClusterError within `waitMs` + 2 s.
+   */
+  async finished(id: string, options: { waitMs?: number | undefined } = {}): Promise<JobBody> {
+    assertJobId('Queue.finished', id);
+    assertArgument('Queue.finished', 'options', finishedOptionsSchema, options);
+    const endsAt = performance.now() + (options.waitMs ?? Number.POSITIVE_INFINITY);
     for (;;) {
-      const leftMs = Math.max(1, Math.min(30_000, endsAt - Date.now()));
-      const job = await this.#door.get(id, { waitMs: leftMs });
+      const leftMs = Math.max(0, Math.ceil(endsAt - performance.now()));
+      const limits = { waitMs: Math.min(longPollMaxMs, leftMs), limitMs: leftMs + finalReadMaxMs };
+      const job = await this.#door.get(id, limits);
       if (job === undefined) throw new Error(`there is no job ${JSON.stringify(id)} any more`);
-      if (isAtRest({ state: job.state as JobState }) || Date.now() >= endsAt) return job;
+      if (isAtRest({ state: job.state as JobState }) || performance.now() >= endsAt) return job;
     }
   }
 
   /** Its worker hears of it within a second, and its token is void at once. */
-  cancel(id: string): Promise<void> {
-    return this.#door.steer(id, 'cancel');
+  async cancel(id: string): Promise<void> {
+    assertJobId('Queue.cancel', id);
+    await this.#door.steer(id, 'cancel');
   }
 
   /** Begins anew with one that came to nothing. */
-  retry(id: string): Promise<void> {
-    return this.#door.steer(id, 'retry');
+  async retry(id: string): Promise<void> {
+    assertJobId('Queue.retry', id);
+    await this.#door.steer(id, 'retry');
   }
 
   /** It waits no longer. */
-  promote(id: string): Promise<void> {
-    return this.#door.steer(id, 'promote');
+  async promote(id: string): Promise<void> {
+    assertJobId('Queue.promote', id);
+    await this.#door.steer(id, 'promote');
   }
 
   pause(): Promise<void> {
@@ -81,8 +118,9 @@ export class Queue<Data = unknown> {
   }
 
   /** Settings of the queue in the whole cluster: see docs/http.md. */
-  configure(settings: WrittenSettings): Promise<void> {
-    return this.#door.configure(this.name, settings);
+  async configure(settings: WrittenSettings): Promise<void> {
+    assertQueueSettings(settings);
+    await this.#door.configure(this.name, settings);
   }
 
   /** How many jobs are in each state, and its settings. */

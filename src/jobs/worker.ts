@@ -1,17 +1,29 @@
-import { EventEmitter, once } from 'node:events';
+import { EventEmitter, once, setMaxListeners } from 'node:events';
 import { hostname } from 'node:os';
 import { setTimeout as wait } from 'node:timers/promises';
-import { cutText } from '../codec/byte-string.ts';
-import { ClusterError } from '../errors/cluster-error.ts';
+import { assertArgument, functionSchema } from '../errors/arguments.ts';
+import { ClusterError, clusterErrors } from '../errors/cluster-error.ts';
 import type { Said } from '../gateway/worker-words.ts';
-import { errorMaxBytes, spanMaxMs } from '../machines/jobs/job.ts';
 import { jobsPerClaimMax } from '../machines/jobs/working.ts';
 import { timerMaxMs } from '../words.ts';
+import {
+  closeOptionsSchema,
+  clusterSchema,
+  jsonValueSchema,
+  workerOptionsSchema,
+} from './argument-schemas.ts';
 import type { HandedJob, JobDoor, Settled } from './door.ts';
+import {
+  fromReturned,
+  fromThrown,
+  fromUnstorableResult,
+  type HandlerOutcome,
+} from './handler-outcome.ts';
 import { Heartbeats } from './heartbeats.ts';
-import { type Job, JobEnded, jobOf, RetryError, UnrecoverableError } from './job.ts';
+import { type Job, JobEnded, jobOf } from './job.ts';
 import { type Cluster, doorTo } from './open-door.ts';
 import { StandstillWatch } from './standstill-watch.ts';
+import { waitAtMost } from './time-limit.ts';
 import { WordsTogether } from './words-together.ts';
 import { checkWish } from './worker-wish.ts';
 
@@ -34,6 +46,12 @@ export type WorkerOptions = {
   readonly name?: string;
   /** Instead of what the jobs say. */
   readonly leaseMs?: number;
+  /**
+   * Milliseconds a handler has to return after its job timed out, was cancelled or was lost. The
+   * worker then emits `stuck` and reuses the slot, although the handler may still be running.
+   * Defaults to 5000.
+   */
+  readonly abortGraceMs?: number;
 };
 
 type Events<Data, Result> = {
@@ -42,25 +60,28 @@ type Events<Data, Result> = {
   failed: [job: Job<Data>, error: Error];
   /** It ended otherwise: cancelled, lost, out of time. */
   ended: [job: Job<Data>, reason: JobEnded];
+  /** A handler ignored its abort signal and its slot was freed. `ended` follows. */
+  stuck: [job: Job<Data>, reason: JobEnded];
   /** The event loop stood still for so long: no handler went on meanwhile. */
   blocked: [ms: number];
-  /** The cluster does not answer; the worker tries again by itself. */
+  /** A request, the lease renewal thread or a listener failed. The worker keeps running. */
   error: [error: Error];
 };
 
-type Outcome = { readonly said: Said; readonly tell: () => void };
 type Running = {
   readonly body: HandedJob;
   readonly ending: AbortController;
-  /** Resolves when its handler has returned. */
-  readonly handled: Promise<void>;
-  readonly returned: () => void;
+  isHandling: boolean;
 };
 
 const claimWaitMs = 30_000;
 const retryMs = 500;
 /** A handler that was told to end has so long before somebody else may get its job. */
 const lastWordMs = 2000;
+/** After the grace period, `close` waits this long for handlers and for its last requests. */
+const shutdownMaxMs = lastWordMs + 3000;
+const defaultAbortGraceMs = 5000;
+const interruptedMessage = 'the worker closed while the job was running; maxAttempts is 1';
 /**
  * Results that may wait for their acceptance, beside as many as there are jobs at a time. The next
  * jobs need not wait for them; but a cluster that is slow must not get more and more of them.
@@ -78,6 +99,7 @@ export class Worker<Data = unknown, Result = unknown> extends EventEmitter<Event
   readonly #handler: Handler<Data, Result>;
   readonly #concurrency: number;
   readonly #leaseMs: number | undefined;
+  readonly #abortGraceMs: number;
   readonly #words: WordsTogether;
   readonly #heartbeats: Heartbeats;
   readonly #standstill: StandstillWatch;
@@ -86,6 +108,8 @@ export class Worker<Data = unknown, Result = unknown> extends EventEmitter<Event
   /** Handlers that run. */
   #busy = 0;
   readonly #closing = new AbortController();
+  /** Cancels the requests that are still in flight when `close` returns. */
+  readonly #closed = new AbortController();
   /** Tells when there is room for a job, and when one is over. */
   readonly #places = new EventEmitter();
   readonly #claiming: Promise<void>;
@@ -95,40 +119,58 @@ export class Worker<Data = unknown, Result = unknown> extends EventEmitter<Event
     cluster: Cluster,
     queues: string | readonly string[],
     handler: Handler<Data, Result>,
-    { concurrency = 1, name = `${hostname()}/${process.pid}`, leaseMs }: WorkerOptions = {},
+    options: WorkerOptions = {},
   ) {
     super();
+    assertArgument('new Worker', 'cluster', clusterSchema, cluster);
+    assertArgument('new Worker', 'handler', functionSchema, handler);
+    assertArgument('new Worker', 'options', workerOptionsSchema, options);
+    const { concurrency = 1, name = `${hostname()}/${process.pid}`, leaseMs } = options;
     checkWish({ queues, concurrency, name, leaseMs });
     this.name = name;
-    this.#door = doorTo(cluster);
+    setMaxListeners(0, this.#closed.signal);
+    this.#door = doorTo(cluster, { signal: this.#closed.signal });
     this.#queues = typeof queues === 'string' ? [queues] : queues;
     this.#handler = handler;
     this.#concurrency = concurrency;
     this.#leaseMs = leaseMs;
+    this.#abortGraceMs = options.abortGraceMs ?? defaultAbortGraceMs;
     this.#words = new WordsTogether(this.#door);
-    this.#heartbeats = new Heartbeats(this.#door.address, ({ token, standing }) => {
-      this.#running.get(token)?.ending.abort(new JobEnded(standing));
+    this.#heartbeats = new Heartbeats(this.#door, {
+      onLost: ({ token, standing }) =>
+        this.#running.get(token)?.ending.abort(new JobEnded(standing)),
+      onThreadFailure: error => this.#tellError(error),
     });
     this.#standstill = new StandstillWatch(ms => this.#tellStandstill(ms));
     this.#claiming = this.#claimOn();
   }
 
   /**
-   * Takes no more jobs, and waits for those that it has. What is not done after so long goes back
-   * to the queue, untouched.
+   * Stops claiming and waits up to `graceMs` (default 30000) for running jobs. It then aborts their
+   * handlers and requeues the jobs without counting the attempt; a started job with
+   * `maxAttempts: 1` becomes `dead` instead. Returns within `graceMs` + 5 s, even in an outage.
    */
-  async close({ graceMs = 30_000 } = {}): Promise<void> {
+  async close(options: { graceMs?: number | undefined } = {}): Promise<void> {
+    assertArgument('Worker.close', 'options', closeOptionsSchema, options);
+    const { graceMs = 30_000 } = options;
     this.#closing.abort();
     this.#places.emit('free');
-    const grace = AbortSignal.timeout(graceMs);
-    await this.#claiming;
-    while (this.#running.size > 0 && !grace.aborted) {
-      await once(this.#places, 'free', { signal: grace }).catch(() => undefined);
+    const idle = this.#waitUntilIdle();
+    await waitAtMost(graceMs, idle);
+    for (const { ending, isHandling } of this.#running.values()) {
+      if (isHandling) ending.abort(new JobEnded('closed'));
     }
-    await Promise.all([...this.#running.values()].map(running => this.#giveBack(running)));
+    await waitAtMost(shutdownMaxMs, idle);
+    this.#closed.abort();
+    for (const { ending } of this.#running.values()) ending.abort(new JobEnded('closed'));
     this.#standstill.close();
     await this.#heartbeats.close();
     this.#door.close();
+  }
+
+  async #waitUntilIdle(): Promise<void> {
+    await this.#claiming;
+    while (this.#running.size > 0) await once(this.#places, 'free');
   }
 
   async #claimOn(): Promise<void> {
@@ -146,7 +188,8 @@ export class Worker<Data = unknown, Result = unknown> extends EventEmitter<Event
         this.#begin(await this.#door.claim(wish, { waitMs: claimWaitMs, signal }));
         this.#told = undefined;
       } catch (error) {
-        this.#tellError(error as Error);
+        if (this.#closed.signal.aborted) return;
+        this.#tellError(error);
         await wait(retryMs);
       }
     }
@@ -158,76 +201,100 @@ export class Worker<Data = unknown, Result = unknown> extends EventEmitter<Event
       jobs.map(({ id, token, lease_ms: leaseMs }) => ({ id, token, leaseMs })),
     );
     for (const body of jobs) {
-      let returned = (): void => undefined;
-      const handled = new Promise<void>(resolve => {
-        returned = resolve;
-      });
-      const running = { body, ending: new AbortController(), handled, returned };
+      const running = { body, ending: new AbortController(), isHandling: false };
       this.#running.set(body.token, running);
-      if (this.#closing.signal.aborted) {
-        running.returned();
-        this.#giveBack(running).catch(() => undefined);
-      } else this.#work(running).catch(error => this.#tellError(error as Error));
+      this.#work(running).catch(error => this.#tellError(error));
     }
   }
 
   async #work(running: Running): Promise<void> {
-    const { body, ending } = running;
-    const job = jobOf<Data>(body);
-    this.#busy += 1;
-    const { said, tell } = await this.#handle(running, job);
-    running.returned();
-    this.#busy -= 1;
-    this.#places.emit('free');
+    const { id, token } = running.body;
     try {
-      await this.#settle(said, ending.signal, job, tell);
+      if (this.#closing.signal.aborted) await this.#say({ action: 'release', id, token });
+      else await this.#runAttempt(running, jobOf<Data>(running.body));
     } finally {
-      this.#running.delete(body.token);
-      this.#heartbeats.end(body.token);
+      this.#running.delete(token);
+      this.#heartbeats.end(token);
       this.#places.emit('free');
     }
   }
 
-  /** What comes of the job, and how that is told here once it is accepted. */
-  async #handle({ body, ending }: Running, job: Job<Data>): Promise<Outcome> {
-    const { id, token, timeout_ms: timeoutMs } = body;
-    const timer =
+  async #runAttempt(running: Running, job: Job<Data>): Promise<void> {
+    const { signal } = running.ending;
+    this.#busy += 1;
+    running.isHandling = true;
+    const outcome = await this.#awaitHandler(running, job);
+    running.isHandling = false;
+    this.#busy -= 1;
+    this.#places.emit('free');
+    if (outcome !== undefined && !signal.aborted) return this.#settle(outcome, running, job);
+    const reason = signal.reason as JobEnded;
+    if (reason.reason === 'closed') await this.#settleInterrupted(running.body);
+    if (outcome === undefined) this.#reportStuck(job, reason);
+    this.emit('ended', job, reason);
+  }
+
+  /** Resolves with undefined if the handler does not return in time after it was aborted. */
+  #awaitHandler(
+    { body, ending }: Running,
+    job: Job<Data>,
+  ): Promise<HandlerOutcome<Result> | undefined> {
+    const { timeout_ms: timeoutMs } = body;
+    const { signal } = ending;
+    let timer =
       // No process works on one job for 24 days.
       timeoutMs === null || timeoutMs > timerMaxMs
         ? undefined
         : setTimeout(() => ending.abort(new JobEnded('timedOut')), timeoutMs);
+    return new Promise<HandlerOutcome<Result> | undefined>((resolve, reject) => {
+      signal.addEventListener('abort', () => {
+        const isClosing = (signal.reason as JobEnded).reason === 'closed';
+        const graceMs = isClosing ? lastWordMs : this.#abortGraceMs;
+        clearTimeout(timer);
+        timer = setTimeout(() => resolve(undefined), graceMs).unref();
+      });
+      this.#handle(job, signal).then(resolve, reject);
+    }).finally(() => clearTimeout(timer));
+  }
+
+  async #handle(job: Job<Data>, signal: AbortSignal): Promise<HandlerOutcome<Result>> {
+    const { id, token } = job;
     const progress = async (value: unknown): Promise<void> => {
-      await this.#words.say({ action: 'heartbeat', id, token, progress: value });
+      assertArgument('progress', 'value', jsonValueSchema, value);
+      await this.#words.say({ action: 'heartbeat', id, token, progress: value }).catch(error => {
+        // Handlers often do not await progress; a cancelled request must not crash the process.
+        if (!this.#closed.signal.aborted) throw error;
+      });
     };
     try {
-      const result = await this.#handler(job, { signal: ending.signal, progress });
-      const said = { action: 'complete', id, token, result } as const;
-      return { said, tell: () => this.emit('completed', job, result) };
+      return fromReturned(await this.#handler(job, { signal, progress }));
     } catch (thrown) {
-      const error = thrown instanceof Error ? thrown : new Error(String(thrown));
-      const said = { action: 'fail', id, token, ...failureOf(error) } as const;
-      return { said, tell: () => this.emit('failed', job, error) };
-    } finally {
-      clearTimeout(timer);
+      return fromThrown(thrown);
     }
   }
 
   /** Says it until somebody has heard it, or the job is no longer ours. */
-  async #settle(said: Said, signal: AbortSignal, job: Job<Data>, tell: () => void): Promise<void> {
+  async #settle(outcome: HandlerOutcome<Result>, running: Running, job: Job<Data>): Promise<void> {
+    const { body, ending } = running;
+    const said = { id: body.id, token: body.token, ...outcome.request };
+    const heard = await this.#sendUntilAnswered(said, ending.signal);
+    if (heard === undefined) this.emit('ended', job, ending.signal.reason as JobEnded);
+    else if (heard instanceof Error) {
+      if ('error' in outcome) throw heard;
+      await this.#settle(fromUnstorableResult(heard), running, job);
+    } else if (!heard.accepted) {
+      this.emit('ended', job, new JobEnded(heard.cancelled ? 'cancelled' : 'lost'));
+    } else if ('error' in outcome) this.emit('failed', job, outcome.error);
+    else this.emit('completed', job, outcome.result);
+  }
+
+  async #sendUntilAnswered(said: Said, signal: AbortSignal): Promise<Settled | Error | undefined> {
     while (!signal.aborted) {
-      const heard = await this.#say(said);
-      if (heard === undefined) await wait(retryMs);
-      // Whatever its listeners throw is theirs: the word has been heard.
-      else if (heard instanceof Error) {
-        await this.#refuse(said, job, heard);
-        return;
-      } else {
-        if (heard.accepted) tell();
-        else this.emit('ended', job, new JobEnded(heard.cancelled ? 'cancelled' : 'lost'));
-        return;
-      }
+      const response = await this.#say(said);
+      if (response !== undefined) return response;
+      await wait(retryMs);
     }
-    this.emit('ended', job, signal.reason as JobEnded);
+    return undefined;
   }
 
   /** Undefined when the cluster has not answered; an error when it could not be said at all. */
@@ -235,33 +302,38 @@ export class Worker<Data = unknown, Result = unknown> extends EventEmitter<Event
     try {
       return await this.#words.say(said);
     } catch (error) {
-      if (!(error instanceof ClusterError)) return error as Error;
+      const isInvalid =
+        !(error instanceof ClusterError) || clusterErrors[error.code].status === 400;
+      if (isInvalid) return error as Error;
       this.#tellError(error);
       return undefined;
     }
   }
 
-  /** Its result is too large, say, or no JSON: to try again would not help. */
-  async #refuse({ id, token }: Said, job: Job<Data>, error: Error): Promise<void> {
-    await this.#words.say({ action: 'fail', id, token, ...failureOf(error), retry: false });
-    this.emit('failed', job, error);
+  /** A release does not count as an attempt, so it would let an at-most-once job start again. */
+  async #settleInterrupted({ id, token, max_attempts: maxAttempts }: HandedJob): Promise<void> {
+    await this.#say(
+      maxAttempts === 1
+        ? { action: 'fail', id, token, error: interruptedMessage, retry: false }
+        : { action: 'release', id, token },
+    );
   }
 
-  /** Not before its handler has ended, if that listens: two must not work on it. */
-  async #giveBack({ body, ending, handled }: Running): Promise<void> {
-    ending.abort(new JobEnded('closed'));
-    await Promise.race([handled, wait(lastWordMs, undefined, { ref: false })]);
-    const { id, token } = body;
-    this.#running.delete(token);
-    await this.#words.say({ action: 'release', id, token }).catch(() => undefined);
+  #reportStuck(job: Job<Data>, reason: JobEnded): void {
+    if (this.emit('stuck', job, reason)) return;
+    process.emitWarning(
+      `worker ${this.name}: the handler of job ${job.id} ignored its abort signal ` +
+        `(${reason.reason}) and may still be running. Make it return when the signal aborts.`,
+    );
   }
 
   /** The same again is told once, until something has gone well. */
-  #tellError(error: Error): void {
-    if (error.message === this.#told) return;
-    this.#told = error.message;
+  #tellError(thrown: unknown): void {
+    const { error, request } = fromThrown(thrown);
+    if (request.error === this.#told) return;
+    this.#told = request.error;
     if (this.listenerCount('error') > 0) this.emit('error', error);
-    else process.emitWarning(`worker ${this.name}: ${error.message}`);
+    else process.emitWarning(`worker ${this.name}: ${request.error}`);
   }
 
   #tellStandstill(ms: number): void {
@@ -270,19 +342,4 @@ export class Worker<Data = unknown, Result = unknown> extends EventEmitter<Event
     const text = `worker ${this.name}: the event loop stood still for ${(ms / 1000).toFixed(1)} s`;
     if (!isHeard) process.emitWarning(text);
   }
-}
-
-/** A delay is often computed, and comes out as a fraction, or a little below zero. */
-const delayOf = (ms: number): number | undefined =>
-  Number.isFinite(ms) ? Math.min(spanMaxMs, Math.max(0, Math.round(ms))) : undefined;
-
-/** What people can read of it, and what it wants of the next attempt. */
-function failureOf(
-  error: Error,
-): Omit<Extract<Said, { action: 'fail' }>, 'action' | 'id' | 'token'> {
-  return {
-    error: cutText(error.message || error.name, errorMaxBytes),
-    retry: !(error instanceof UnrecoverableError),
-    delayMs: error instanceof RetryError ? delayOf(error.delayMs) : undefined,
-  };
 }

@@ -122,7 +122,7 @@ overBoth('a worker that closes gives back what is not done', async (t, shop) => 
     begun();
     await once(signal, 'abort');
   });
-  const { id } = await queue.add('long', 1, { maxAttempts: 1 });
+  const { id } = await queue.add('long', 1, { maxAttempts: 2 });
   await running;
   await first.close({ graceMs: 10 });
   t.like(await queue.get(id), { state: 'ready', attempt: 0 });

@@ -103,8 +103,9 @@ async function deployAt(port: number, name: string): Promise<boolean> {
     method: 'POST',
     headers: { 'content-type': 'application/json' },
     body: JSON.stringify({ name, ServiceType: 'Process', services }),
+    signal: AbortSignal.timeout(patienceMs),
   }).catch(() => undefined);
-  await answer?.text();
+  await answer?.text().catch(() => undefined);
   return answer?.ok === true;
 }
 

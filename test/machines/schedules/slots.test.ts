@@ -54,3 +54,44 @@ test('what nobody can read never comes', t => {
   }
   t.is(slotAfter(cron('* * * * *', 'Mars/Base'), 0, peoplesCalendar), undefined);
 });
+
+const clockChanges = [
+  ['30 2,14 * * *', 'Europe/Berlin', '2026-03-28T20:00Z', ['01:00', '12:30']],
+  ['30 2,14 * * *', 'Europe/Berlin', '2026-10-24T20:00Z', ['00:30', '13:30']],
+  ['30 1-3 * * *', 'America/New_York', '2026-03-08T00:00Z', ['06:30', '07:00', '07:30']],
+  ['15,45 1 * * *', 'America/New_York', '2026-11-01T00:00Z', ['05:15', '05:45']],
+  ['15 2,14 * * *', 'Australia/Lord_Howe', '2025-10-04T10:00Z', ['15:30', '03:15']],
+  ['@daily', 'America/Santiago', '2025-09-06T20:00Z', ['04:00']],
+  ['30 11,23 * * *', 'America/Nuuk', '2025-03-29T20:00Z', ['01:00', '12:30']],
+  ['30 11,23 * * *', 'America/Nuuk', '2025-10-25T20:00Z', ['00:30', '13:30']],
+] as const;
+const hourMs = 3_600_000;
+
+for (const [pattern, timezone, from, expected] of clockChanges) {
+  test(`"${pattern}" runs once per time across the DST change in ${timezone} after ${from}`, t => {
+    const timing = cron(pattern, timezone);
+    const span = { throughMs: at(from), nowMs: at(from) + 20 * hourMs };
+    const slots = slotsBetween(timing, span, 10, peoplesCalendar);
+    t.deepEqual(
+      dates(slots).map(date => date.slice(11, 16)),
+      [...expected],
+    );
+    // A new leader may start searching at any instant, including within the repeated hour.
+    for (let ms = span.throughMs; ms < Math.max(...slots); ms += hourMs / 3) {
+      t.is(
+        slotAfter(timing, ms, peoplesCalendar),
+        slots.find(slot => slot > ms),
+      );
+    }
+  });
+}
+
+test('an hourly pattern runs once per elapsed hour across both DST changes', t => {
+  for (const from of ['2026-03-28T22:00Z', '2026-10-24T22:00Z']) {
+    const span = { throughMs: at(from), nowMs: at(from) + 5 * hourMs };
+    t.deepEqual(
+      slotsBetween(cron('0 * * * *', 'Europe/Berlin'), span, 10, peoplesCalendar),
+      [1, 2, 3, 4, 5].map(hours => at(from) + hours * hourMs),
+    );
+  }
+});
