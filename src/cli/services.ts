@@ -68,7 +68,7 @@ async function printPlan(client: ClusterClient, wanted: Wanted): Promise<void> {
 async function deployNow(client: ClusterClient, wanted: Wanted): Promise<void> {
   const { placed, isChanged } = await done(client, { op: 'services.deploy', ...wanted });
   for (const one of placedServices(wanted.units, placed)) {
-    print(`${one.service}\t${one.instance}\t${whereText(one)}`);
+    printRow(one.service, one.instance, whereText(one));
   }
   if (!isChanged) print('nothing has changed');
 }
@@ -119,7 +119,7 @@ export const showService = (name: string, options: Options): Promise<void> =>
     }
     const { nodes } = (await client.query('services.nodes', {}, byLease, commandTimeoutMs)).answer;
     for (const { host, port, service, message } of publishedBody(answer.found, nodes)) {
-      print(`${service}\t${formatAddress({ host, port })}\t${message}`.trimEnd());
+      printRow(service, formatAddress({ host, port }), message);
     }
     const asked = { deployment: name, instance: undefined, limit: decisionsShown };
     const known = await client.query('services.decisions', asked, byLease, commandTimeoutMs);

@@ -12,6 +12,7 @@ import { join } from 'node:path';
 import type { Entry, LogIndex, NodeId, Term } from '../consensus/types.ts';
 import { StartupError } from '../errors/startup-error.ts';
 import type { ClusterEvent } from '../events/cluster-event.ts';
+import { escapeControls } from '../events/control-characters.ts';
 import { numberOf, ProtocolSentences } from '../events/protocol-sentences.ts';
 import type { Command } from '../machines/frame/command.ts';
 import { sameEntryMark } from '../machines/frame/command-lines.ts';
@@ -224,7 +225,7 @@ export class TextRecords {
   }
 
   #append(name: string, lines: readonly string[]): void {
-    const text = lines.map(line => `${line}\n`).join('');
+    const text = lines.map(line => `${escapeControls(line)}\n`).join('');
     appendFileSync(this.#path(name), text, { mode: fileMode });
   }
 
