@@ -1,8 +1,9 @@
 import { resolve } from 'node:path';
 import { createInterface } from 'node:readline/promises';
-import { clientOf } from '../client/client-of.ts';
+import { checkedClientOf } from '../client/client-of.ts';
 import { TextKeys, UnfitKey } from '../client/text-keys.ts';
 import { loadConfiguration } from '../config/load-configuration.ts';
+import { InvalidArgumentError } from '../errors/arguments.ts';
 import { ClusterError } from '../errors/cluster-error.ts';
 import { escapeMultiline } from '../events/control-characters.ts';
 import { UnfinishedLine, wordsOf } from '../events/quoted-words.ts';
@@ -12,7 +13,9 @@ import { commandTimeoutMs } from './with-client.ts';
 
 /** `gossip-raft kv`: one command, or one after the other at a prompt. */
 export async function kv(words: readonly string[], options: { config: string }): Promise<void> {
-  const client = clientOf(loadConfiguration(resolve(options.config)), { connectsAtOnce: false });
+  const client = checkedClientOf(loadConfiguration(resolve(options.config)), {
+    connectsAtOnce: false,
+  });
   try {
     const keys = new TextKeys(client, { timeoutMs: commandTimeoutMs });
     if (words.length > 0) await runOne(keys, words);
@@ -58,6 +61,7 @@ async function tellResult(run: () => Promise<string>): Promise<Error | undefined
   } catch (error) {
     const isExpected =
       error instanceof WrongUsage ||
+      error instanceof InvalidArgumentError ||
       error instanceof UnfitKey ||
       error instanceof UnfinishedLine ||
       error instanceof ClusterError;

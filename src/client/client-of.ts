@@ -1,5 +1,5 @@
 import type { LoadedConfiguration } from '../config/load-configuration.ts';
-import { ClusterClient, type ClusterClientOptions } from './cluster-client.ts';
+import { ClusterClient, type ClusterClientOptions, uncheckedClient } from './cluster-client.ts';
 import type { ServerAddress } from './server-connection.ts';
 
 /** The servers as the configuration file lists them. */
@@ -7,7 +7,7 @@ export const serversOf = ({ nodes }: LoadedConfiguration): ServerAddress[] =>
   Object.entries(nodes).map(([id, { host, port }]) => ({ id, host, port }));
 
 /** A client of the cluster that a configuration file describes. */
-export const clientOf = (
+export const checkedClientOf = (
   configuration: LoadedConfiguration,
   { connectsAtOnce }: Pick<ClusterClientOptions, 'connectsAtOnce'>,
 ): ClusterClient =>
@@ -18,3 +18,7 @@ export const clientOf = (
     pendingMaxBytes: configuration.limits.uncommittedMaxBytes,
     stallMs: configuration.timing.electionMs,
   });
+
+/** The same without argument checks, for code in this package. */
+export const clientOf: typeof checkedClientOf = (configuration, options) =>
+  uncheckedClient(checkedClientOf(configuration, options));

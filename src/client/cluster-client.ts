@@ -16,8 +16,9 @@ import type { Foreigner__Output as Foreigner } from '../transport/generated/goss
 import type { QueueActivity__Output as QueueActivity } from '../transport/generated/gossipraft/QueueActivity.ts';
 import { reasonOf } from '../transport/wire-checks.ts';
 import { readConfig, readGossipEntry } from '../transport/wire-gossip.ts';
-import type { MemberChange, NodeId } from '../words.ts';
+import { type MemberChange, type NodeId, timerMaxMs } from '../words.ts';
 import { changeMembers } from './change-members.ts';
+import { clientChecks } from './client-arguments.ts';
 import { ClusterWatch, type WatchOptions } from './cluster-watch.ts';
 import { type CommandAnswer, CommandPipeline } from './command-pipeline.ts';
 import type { JournalPage } from './journal-page.ts';
@@ -97,6 +98,9 @@ export type TransactAnswer = {
 const transferPollMs = 5;
 const describeTimeoutMs = 1000;
 
+/** A longer timer would fire immediately. */
+const capTimeout = (timeoutMs: number): number => Math.min(timeoutMs, timerMaxMs);
+
 /** Talks to the cluster for people: finds the leader, retries, and says what is certain. */
 export class ClusterClient {
   /** With which another one reaches the same cluster: in another thread, say. */
@@ -105,10 +109,21 @@ export class ClusterClient {
   readonly #finder: LeaderFinder;
   readonly #calls: ServerCalls;
   readonly #pipeline: CommandPipeline;
+  readonly #checks: typeof clientChecks | undefined;
 
-  constructor(options: ClusterClientOptions) {
-    const { clusterName, servers, connectsAtOnce, ...limits } = options;
+  /** `shared` is internal: see `uncheckedClient`. */
+  constructor(options: ClusterClientOptions, shared?: ClusterClient) {
     this.options = options;
+    if (shared !== undefined) {
+      this.#directory = shared.#directory;
+      this.#finder = shared.#finder;
+      this.#calls = shared.#calls;
+      this.#pipeline = shared.#pipeline;
+      return;
+    }
+    this.#checks = clientChecks;
+    this.#checks.create(options);
+    const { clusterName, servers, connectsAtOnce, ...limits } = options;
     this.#directory = new ServerDirectory(clusterName, servers);
     this.#finder = new LeaderFinder(this.#directory);
     const ways = { directory: this.#directory, finder: this.#finder };
@@ -120,6 +135,7 @@ export class ClusterClient {
 
   /** People reach us there from now on: the cluster knows of it, and is connected with. */
   openedDoor(door: Door): void {
+    this.#checks?.openedDoor(door);
     this.#pipeline.start(door);
   }
 
@@ -130,6 +146,7 @@ export class ClusterClient {
 
   /** The configuration file has changed: the servers are to be found there, as far as it knows. */
   list(servers: readonly ServerAddress[]): void {
+    this.#checks?.list(servers);
     this.#directory.list(servers);
   }
 
@@ -149,45 +166,52 @@ export class ClusterClient {
 
   /** Resolves when the transaction is committed and applied. Rejects with a ClusterError. */
   async transact(transaction: Transaction, options: TransactOptions): Promise<TransactAnswer> {
+    this.#checks?.transact(transaction, options);
     const { timeoutMs, idempotency } = options;
-    const answer = await this.#pipeline.submit({ transaction, idempotency }, timeoutMs);
+    const answer = await this.#pipeline.submit({ transaction, idempotency }, capTimeout(timeoutMs));
     return transactAnswerOf(answer);
   }
 
   /** One query of one machine. Rejects with a ClusterError. */
-  query<Name extends QueryName>(
+  async query<Name extends QueryName>(
     name: Name,
     query: QueryFields<Name>,
     demand: ReadDemand,
     timeoutMs: number,
   ): Promise<Read<Name>> {
-    return ask(this.#calls, name, query, demand, timeoutMs);
+    this.#checks?.query(name, query, demand, timeoutMs);
+    return await ask(this.#calls, name, query, demand, capTimeout(timeoutMs));
   }
 
   /** A linearizable page; nothing is left out of it. */
-  readEntries(range: ObjectRange, timeoutMs: number): Promise<JournalPage> {
+  async readEntries(range: ObjectRange, timeoutMs: number): Promise<JournalPage> {
+    this.#checks?.readEntries(range, timeoutMs);
     const servers = this.servers.map(({ id }) => id);
-    return readObjects(this.#calls, servers, range, timeoutMs);
+    return await readObjects(this.#calls, servers, range, capTimeout(timeoutMs));
   }
 
   /** The page as one server sees it; it may be behind. */
-  readEntriesAt(server: string, range: ObjectRange, timeoutMs: number): Promise<JournalPage> {
-    return readObjectsAt(this.#calls, server, range, timeoutMs);
+  async readEntriesAt(server: string, range: ObjectRange, timeoutMs: number): Promise<JournalPage> {
+    this.#checks?.readEntriesAt(server, range, timeoutMs);
+    return await readObjectsAt(this.#calls, server, range, capTimeout(timeoutMs));
   }
 
   /** Tells of every change of a machine, once and in order, whatever server dies. */
   watch<Name extends WatchName>(watch: Omit<WatchOptions<Name>, 'directory'>): ClusterWatch<Name> {
+    this.#checks?.watch(watch);
     return new ClusterWatch({ ...watch, directory: this.#directory });
   }
 
   /** A stream to whoever leads, for workers that want jobs. */
   openWork(listener: WorkListener): WorkStream {
+    this.#checks?.openWork(listener);
     const ways = { directory: this.#directory, finder: this.#finder, leader: this.leader };
     return new WorkStream(ways, listener);
   }
 
   /** Hands the leadership over, and resolves with the new leader once it takes writes. */
   async transferLeadership(to: string | undefined, timeoutMs: number): Promise<string> {
+    this.#checks?.transferLeadership(to, timeoutMs);
     const deadline = Date.now() + timeoutMs;
     if (to !== undefined) await this.member(to, timeoutMs);
     let before = '';
@@ -217,12 +241,14 @@ export class ClusterClient {
   }
 
   /** Adds, moves, removes or replaces members. Resolves once a majority knows of it. */
-  changeMembers(changes: readonly MemberChange[], timeoutMs: number): Promise<void> {
-    return changeMembers(this.#calls, changes, timeoutMs);
+  async changeMembers(changes: readonly MemberChange[], timeoutMs: number): Promise<void> {
+    this.#checks?.changeMembers(changes, timeoutMs);
+    return await changeMembers(this.#calls, changes, timeoutMs);
   }
 
   /** The newest configuration that any server knows. */
   async currentConfig(timeoutMs: number): Promise<Config> {
+    this.#checks?.currentConfig(timeoutMs);
     const answers = await Promise.allSettled(
       this.servers.map(({ id }) => this.describe(id, timeoutMs)),
     );
@@ -236,13 +262,16 @@ export class ClusterClient {
   }
 
   /** Whether the member answers, with the data directory that the cluster knows of it. */
-  async stillHolds({ id, directoryId }: Member): Promise<boolean> {
+  async stillHolds(member: Member): Promise<boolean> {
+    this.#checks?.stillHolds(member);
+    const { id, directoryId } = member;
     const answer = await this.describe(id, describeTimeoutMs).catch(() => undefined);
     return directoryId !== undefined && answer?.facts[0]?.fact.directoryId === directoryId;
   }
 
   /** The member of that name. Rejects with `unknownServer` when there is none. */
   async member(name: string, timeoutMs: number): Promise<Member> {
+    this.#checks?.member(name, timeoutMs);
     const config = await this.currentConfig(timeoutMs);
     const member = memberOf(config, name as NodeId);
     if (member !== undefined) return member;
@@ -257,6 +286,7 @@ export class ClusterClient {
     timeoutMs: number,
     options: { readonly wantsQueues?: boolean } = {},
   ): Promise<ServerDescription> {
+    this.#checks?.describe(server, timeoutMs, options);
     const { description } = await this.#calls.ask(server, connection =>
       connection.describe(timeoutMs, options),
     );
@@ -278,6 +308,14 @@ export class ClusterClient {
     this.#directory.close();
   }
 }
+
+/**
+ * The same connections and session without argument checks, for code in this package that has
+ * validated its input already. Closing either client closes both.
+ */
+export const uncheckedClient = (client: ClusterClient): ClusterClient =>
+  // The private fields of a client from another copy of this package are not accessible.
+  client instanceof ClusterClient ? new ClusterClient(client.options, client) : client;
 
 const descriptionOf = (description: Description): ServerDescription => ({
   server: description.server,

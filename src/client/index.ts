@@ -13,18 +13,13 @@
  */
 import { resolve } from 'node:path';
 import { loadConfiguration } from '../config/load-configuration.ts';
+import { assertArgument, optionsSchema, stringSchema } from '../errors/arguments.ts';
 import { StartupError } from '../errors/startup-error.ts';
-import { clientOf } from './client-of.ts';
+import { checkedClientOf } from './client-of.ts';
 import type { ClusterClient } from './cluster-client.ts';
 
-export {
-  type ByteString,
-  byteStringOf,
-  bytesOf,
-  endOfKey,
-  endOfPrefix,
-  utf8BytesOf,
-} from '../codec/byte-string.ts';
+export type { ByteString } from '../codec/byte-string.ts';
+export { InvalidArgumentError } from '../errors/arguments.ts';
 export {
   ClusterError,
   type ClusterErrorCode,
@@ -33,7 +28,7 @@ export {
 } from '../errors/cluster-error.ts';
 export { StartupError } from '../errors/startup-error.ts';
 export type { Idempotency } from '../machines/frame/command.ts';
-export { type KeyRangeQuery, keyRange } from '../machines/keys/key-range.ts';
+export type { KeyRangeQuery } from '../machines/keys/key-range.ts';
 export type {
   Answer,
   Condition,
@@ -56,6 +51,14 @@ export {
 } from './cluster-client.ts';
 export type { ClusterWatch, WatchOptions } from './cluster-watch.ts';
 export type { JournalPage } from './journal-page.ts';
+export {
+  byteStringOf,
+  bytesOf,
+  endOfKey,
+  endOfPrefix,
+  keyRange,
+  utf8BytesOf,
+} from './key-helpers.ts';
 export type { Read, ReadDemand, ReadView } from './query.ts';
 export { type KeyRangeChoice, type TextItem, TextKeys, UnfitKey } from './text-keys.ts';
 
@@ -63,6 +66,8 @@ export type ConnectOptions = {
   /** The configuration file; else that which `GOSSIP_RAFT_CONFIG` names, or the one here. */
   readonly config?: string;
 };
+
+const connectSchema = optionsSchema({ config: stringSchema.optional() });
 
 /**
  * A client of the cluster that a configuration file describes. It follows the leader and the
@@ -78,7 +83,8 @@ export function connect(options: ConnectOptions = {}): ClusterClient {
         'server is given to Queue and Worker in place of a connection',
     );
   }
+  assertArgument('connect', 'options', connectSchema, options);
   const { config = process.env['GOSSIP_RAFT_CONFIG'] ?? 'cluster-configuration.json' } = options;
   // The environment is that of somebody's program, in which RPC_PORT may mean anything.
-  return clientOf(loadConfiguration(resolve(config), {}), { connectsAtOnce: false });
+  return checkedClientOf(loadConfiguration(resolve(config), {}), { connectsAtOnce: false });
 }

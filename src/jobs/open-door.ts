@@ -1,4 +1,4 @@
-import { ClusterClient } from '../client/cluster-client.ts';
+import { ClusterClient, uncheckedClient } from '../client/cluster-client.ts';
 import { ClusterDoor } from './cluster-door.ts';
 import type { BackendOptions, DoorAddress, JobDoor } from './door.ts';
 import { HttpDoor } from './http-door.ts';
@@ -7,10 +7,12 @@ import { HttpDoor } from './http-door.ts';
 export type Cluster = ClusterClient | string;
 
 export const doorTo = (cluster: Cluster, options: BackendOptions = {}): JobDoor =>
-  typeof cluster === 'string' ? new HttpDoor(cluster, options) : new ClusterDoor(cluster, options);
+  typeof cluster === 'string'
+    ? new HttpDoor(cluster, options)
+    : new ClusterDoor(uncheckedClient(cluster), options);
 
 /** The same door once more, with connections of its own. */
 export const reopen = (address: DoorAddress): JobDoor =>
   address.type === 'http'
     ? new HttpDoor(address.url)
-    : new ClusterDoor(new ClusterClient(address.options), { ownsClient: true });
+    : new ClusterDoor(uncheckedClient(new ClusterClient(address.options)), { ownsClient: true });
