@@ -2,7 +2,7 @@ import { resolve } from 'node:path';
 import { clientOf } from '../client/client-of.ts';
 import { loadConfiguration } from '../config/load-configuration.ts';
 import { StartupError } from '../errors/startup-error.ts';
-import { escapeMultiline, escapeMultiline } from '../events/control-characters.ts';
+import { escapeMultiline } from '../events/control-characters.ts';
 import { Worker } from '../jobs/worker.ts';
 import { commandAbortGraceMs, killRunningCommands, runForJob } from './run-for-job.ts';
 import { stopOnSignal } from './stop-on-signal.ts';
