@@ -4,7 +4,7 @@ import { resolve } from 'node:path';
 import { Readable } from 'node:stream';
 import { pipeline } from 'node:stream/promises';
 import { type ByteString, bytesOf } from '../codec/byte-string.ts';
-import { splitJsonArray } from '../codec/split-json-array.ts';
+import { readStoredBatch } from '../codec/stored-json.ts';
 import { StartupError } from '../errors/startup-error.ts';
 import { firstOfPeople } from '../machines/keys/reserved.ts';
 import { type KeysState, keysSlot } from '../machines/keys/state.ts';
@@ -77,10 +77,13 @@ async function* linesOf(survey: Survey, missing: string[], counts: Counts): Asyn
       continue;
     }
     const { firstSeq, term, data } = found.batch;
-    for (const [place, object] of splitJsonArray(data).entries()) {
+    for (const [place, object] of readStoredBatch(data).entries()) {
       counts.objects += 1;
       // As text, so that numbers that no double can hold survive.
-      const text = Buffer.from(object).toString();
+      // Line breaks in valid JSON are whitespace, and would split the record.
+      const text = Buffer.from(object)
+        .toString()
+        .replace(/[\r\n]/g, ' ');
       yield `{"type":"object","seq":${firstSeq + place},"term":${term},"data":${text}}\n`;
     }
   }

@@ -17,7 +17,7 @@ const enginePaths = [
   '/run/podman/podman.sock',
   '/run/containerd/containerd.sock',
 ];
-const holdsEngine = (path: string): boolean => {
+export const holdsEngine = (path: string): boolean => {
   const folder = posix.normalize(`${path}/`);
   return /\.sock\/$/.test(folder) || enginePaths.some(one => `${one}/`.startsWith(folder));
 };

@@ -20,6 +20,7 @@ import { shortcutMutants } from './shortcut-mutants.ts';
 import { silenceMutants } from './silence-mutants.ts';
 import { storageMutants } from './storage-mutants.ts';
 import { transportMutants } from './transport-mutants.ts';
+import { validationMutants } from './validation-mutants.ts';
 
 const commit = 'consensus/commit.ts';
 const election = 'consensus/election.ts';
@@ -355,6 +356,7 @@ export const mutants: readonly Mutant[] = [
   ...backupMutants,
   ...frameMutants,
   ...gatewayMutants,
+  ...validationMutants,
   ...handMutants,
   ...hostMutants,
   ...identityMutants,

@@ -5,6 +5,7 @@ import type { QueryFields } from '../../machines/machines.ts';
 import { addressesMax } from '../../machines/services/instance.ts';
 import type { Unit } from '../../machines/services/unit.ts';
 import { invalidValue, type Violation, validateEach, validateJson } from './fields.ts';
+import { validateRuntime } from './service.ts';
 
 /**
  * Checks that agents can read every unit. Allowed commands, images, mounts and addresses depend on
@@ -42,6 +43,7 @@ function validateContent(unit: Unit): Violation {
     validateNames('content.volumes[]', volumes) ??
     validateNames('content.networks[]', networks) ??
     validateEach('content.services', services, service => validateService(service, unit)) ??
+    validateEach('content.services', services, service => validateRuntime(service, unit.driver)) ??
     validateStartOrder(services)
   );
 }

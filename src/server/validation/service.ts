@@ -1,0 +1,50 @@
+import { constants } from 'node:os';
+import type { ServiceWork } from '../../agent/unit-work.ts';
+import { decidingNames } from '../../compose/processes.ts';
+import { absolutePath, holdsEngine } from '../../compose/volumes.ts';
+import { invalidValue, type Violation, validateEach } from './fields.ts';
+
+/** Applies the rules for a service in a Compose file to the form that its driver receives. */
+export function validateRuntime(service: ServiceWork, driver: string): Violation {
+  const { stopSignal, environment } = service;
+  if (!Object.hasOwn(constants.signals, stopSignal)) {
+    return invalidValue('stopSignal', stopSignal, 'expected a signal such as "SIGTERM"');
+  }
+  for (const [name, value] of Object.entries(environment)) {
+    if (!/^[^=\0]+$/.test(name) || value.includes('\0')) {
+      return `environment.${name} is invalid, expected a name without "=" and no zero bytes`;
+    }
+  }
+  if (driver === 'process') return validateProcess(service);
+  return driver === 'mock' ? undefined : validateContainer(service);
+}
+
+function validateProcess({ command, environment, workingFolder = '.' }: ServiceWork): Violation {
+  if (command.length === 0) return 'command is empty, expected a program and its arguments';
+  const variable = Object.keys(environment).find(name => decidingNames.test(name));
+  if (variable !== undefined) {
+    return `environment.${variable} is not allowed for a process: it changes which code runs`;
+  }
+  if (!workingFolder.startsWith('/') && !workingFolder.split('/').includes('..')) return undefined;
+  return invalidValue('workingFolder', workingFolder, 'expected a relative path without ".."');
+}
+
+function validateContainer({ image, mounts, files }: ServiceWork): Violation {
+  if (image === undefined) return 'image is missing, expected a container image';
+  return (
+    validateEach('mounts', mounts, validateMount) ??
+    validateEach('files', files, ({ target }) => validatePath('target', target))
+  );
+}
+
+function validateMount({ kind, source, target }: ServiceWork['mounts'][number]): Violation {
+  const violation = validatePath('target', target);
+  if (violation !== undefined || kind === 'volume') return violation;
+  if (holdsEngine(source)) return invalidValue('source', source, 'which exposes an engine socket');
+  return validatePath('source', source);
+}
+
+function validatePath(field: string, path: string): Violation {
+  const rule = absolutePath.safeParse(path).error?.issues[0]?.message;
+  return rule && invalidValue(field, path, rule);
+}

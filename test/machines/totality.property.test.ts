@@ -1,0 +1,184 @@
+import assert from 'node:assert/strict';
+import test from 'ava';
+import { decode, encode, type Shape } from '../../src/codec/shape.ts';
+import type { Entry } from '../../src/consensus/types.ts';
+import { type Command, encodeCommand } from '../../src/machines/frame/command.ts';
+import { commandTexts } from '../../src/machines/frame/command-text.ts';
+import { decodeResult, encodeResult } from '../../src/machines/frame/result.ts';
+import { QueryRefused } from '../../src/machines/machine.ts';
+import {
+  type Condition,
+  machines,
+  type Operation,
+  type QueryName,
+  type WatchName,
+} from '../../src/machines/machines.ts';
+import {
+  answerQuery,
+  changesAfter,
+  decodeAnswer,
+  decodeChange,
+  encodeAnswer,
+  encodeChange,
+  queryText,
+} from '../../src/machines/query.ts';
+import { knownLevel, operationShape } from '../../src/machines/transaction.ts';
+import { validateTransaction } from '../../src/server/validation/transaction.ts';
+import { ModelLog } from '../../src/simulation/models/model-log.ts';
+import { models } from '../../src/simulation/models/models.ts';
+import { Random } from '../../src/simulation/random.ts';
+import { valueBySeed } from '../codec/chance-reader.ts';
+import { forEachSeed } from '../codec/mutate-bytes.ts';
+import { alone } from '../fixtures/commands.ts';
+import { changes, conditions, type Declared, operations, queries } from './frame/any-values.ts';
+import { LogOn, textOf } from './frame/log-on.ts';
+import { blindView } from './stage.ts';
+
+/*
+ * An exception during apply stops every replica. Operations are applied here even if admission
+ * would reject them, because logs of earlier releases can contain them.
+ */
+
+const extremeNumbers = [0, 1, 10, 86_400_000, 2 ** 32, 2 ** 52, Number.MAX_SAFE_INTEGER] as const;
+const extremeStrings = [
+  '',
+  '\0',
+  '__proto__',
+  'j-9999999999999999',
+  '😀'.repeat(25),
+  ...[100, 128, 200, 768, 1024].map(length => 'x'.repeat(length)),
+  'ÿ'.repeat(1024),
+] as const;
+
+const pick = <Item>(items: readonly Item[], random: Random): Item =>
+  items[random.below(items.length)] ?? assert.fail('nothing to pick');
+
+/** Replaces one leaf with a boundary value, or repeats the elements of one list. */
+function distort(value: unknown, random: Random): unknown {
+  if (typeof value === 'string') return random.pick(extremeStrings);
+  if (typeof value === 'boolean') return !value;
+  if (typeof value !== 'object' || value === null) return random.pick(extremeNumbers);
+  const entries = Object.entries(value);
+  if (entries.length === 0 || value instanceof Uint8Array) return value;
+  const [key, child] = pick(entries, random);
+  if (!Array.isArray(value)) return { ...value, [key]: distort(child, random) };
+  return random.chance(0.2)
+    ? [...value, ...value]
+    : value.with(Number(key), distort(child, random));
+}
+
+function distortWithin<Value>(shape: Shape<Value>, original: Value, random: Random): Value {
+  let value = original;
+  for (let attempts = random.pick([0, 0, 2, 10]); attempts > 0; attempts -= 1) {
+    try {
+      value = decode(shape, encode(shape, distort(value, random) as Value));
+    } catch {
+      // The codec cannot carry this value, so no server receives it.
+    }
+  }
+  return value;
+}
+
+const generated = new Map<Declared, object[]>();
+/** Generating from a codec is slow, so each one has a small pool. */
+function generate(declared: Declared, random: Random): object {
+  const pool = generated.get(declared) ?? [];
+  generated.set(declared, pool);
+  const seed = random.below(2);
+  pool[seed] ??= valueBySeed(declared.shape, seed) as object;
+  return distortWithin(declared.shape, pool[seed], random) as object;
+}
+
+function unlessRefused(read: () => void): void {
+  try {
+    read();
+  } catch (error) {
+    if (!(error instanceof QueryRefused)) throw error;
+  }
+}
+
+function checkQuery({ state }: LogOn, name: QueryName, query: object): void {
+  assert.notEqual(queryText(name, query as never), '');
+  const [machine, rule = ''] = name.split('.');
+  const isAnsweredByHost = !machines.find(one => one.name === machine)?.queries[rule]?.answer;
+  if (isAnsweredByHost) return;
+  const view = { ...blindView, ...state.clock };
+  unlessRefused(() =>
+    decodeAnswer(name, encodeAnswer(name, answerQuery(state.states, name, query as never, view))),
+  );
+}
+
+function checkReads(log: LogOn, random: Random): void {
+  for (const query of queries) checkQuery(log, query.name as QueryName, generate(query, random));
+  for (const declared of changes.filter(({ name }) => name.endsWith('.filter'))) {
+    const name = declared.name.split('.')[0] as WatchName;
+    const filter = generate(declared, random) as never;
+    const from = { place: random.below(5), maxBytes: 10_000 };
+    unlessRefused(() => {
+      for (const change of changesAfter(log.state.states, name, from, filter, blindView).changes) {
+        decodeChange(name, encodeChange(name, change));
+      }
+    });
+  }
+  const snapshot = textOf(log.state);
+  log.restart();
+  assert.equal(textOf(log.state), snapshot);
+}
+
+function apply(log: LogOn, reference: ModelLog, command: Command): void {
+  const payload = encodeCommand(command);
+  for (const { result } of log.apply(payload)) decodeResult(encodeResult(result));
+  assert.notEqual(commandTexts(command).length, 0);
+  const { term, wallMs, state } = log;
+  reference.apply({
+    index: state.appliedIndex,
+    term,
+    wallMs,
+    kind: 'command',
+    payload,
+  } as unknown as Entry);
+}
+
+function play(seed: number, applied: Set<string>): void {
+  const random = new Random(seed);
+  const log = new LogOn();
+  // The reference models generate operations that refer to existing keys, jobs and instances.
+  const reference = new ModelLog();
+  const model = models[seed % models.length] ?? assert.fail('no model');
+  const own = operations.filter(({ name }) => name.startsWith(`${model.name}.`));
+  apply(log, reference, { type: 'openSession', nonce: '' });
+  apply(log, reference, { type: 'raiseLevel', level: knownLevel });
+  for (let sequence = 1; sequence <= 80; sequence += 1) {
+    log.wallMs += random.pick([0, 1, 100, 3000]);
+    const known = {
+      draft: reference.at() ?? assert.fail('no state'),
+      holder: 'me',
+      value: `${sequence}`,
+      ttlMs: 1000,
+    };
+    const declared = pick(random.chance(0.7) ? own : operations, random);
+    const drawn = random.chance(0.3)
+      ? ({ ...generate(declared, random), op: declared.name } as Operation)
+      : distortWithin(operationShape, model.operation(random, known), random);
+    // Every release compared the count with the data, so it cannot overflow.
+    const operation = drawn.op === 'journal.append' ? { ...drawn, count: 1 } : drawn;
+    const condition = pick(conditions, random);
+    const compare = [{ ...generate(condition, random), on: condition.name } as Condition];
+    const transaction = { compare, success: [operation], failure: [operation] };
+    assert.notEqual(validateTransaction(transaction), '');
+    apply(log, reference, alone({ session: 1, sequence }, transaction));
+    applied.add(operation.op);
+    const { name, query } = model.question(random, known);
+    checkQuery(log, name as QueryName, query);
+    if (sequence % 20 === 0) checkReads(log, random);
+  }
+}
+
+test('every operation applies, and every result, response, event and snapshot encodes', t => {
+  const applied = new Set<string>();
+  forEachSeed(24, seed => play(seed, applied));
+  t.deepEqual(
+    operations.map(({ name }) => name).filter(name => !applied.has(name)),
+    [],
+  );
+});

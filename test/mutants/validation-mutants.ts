@@ -1,0 +1,41 @@
+import { aimedAt, inFile, type Mutant } from './mutant.ts';
+
+const transaction = 'server/validation/transaction.ts';
+const jobs = 'server/validation/jobs.ts';
+const checks = 'server/command-checks.ts';
+
+const mutant = (name: string, file: string, from: string, to: string): Mutant =>
+  aimedAt('gateway')(`validation: ${name}`, inFile(file, from, to));
+
+export const validationMutants: readonly Mutant[] = [
+  mutant('the failure branch is skipped', transaction, "'failure', failure,", "'failure', [],"),
+  mutant('a batch may be an object', transaction, '!scan.isArray', 'false'),
+  mutant('a batch may hold scalars', transaction, 'scan.firstNonObject !== undefined', 'false'),
+  mutant('the count is trusted', transaction, 'scan.elementCount === count', 'true'),
+  mutant('any content type is admitted', transaction, 'isContentType(type)', 'true'),
+  mutant('clients may fire schedules', transaction, "case 'schedules.fire':", ''),
+  mutant('deployments are trusted', transaction, 'validateDeployment(operation)', 'undefined'),
+  mutant('payloads are trusted', jobs, 'job.payload', 'undefined'),
+  mutant('results are trusted', jobs, 'request.result', 'undefined'),
+  mutant('cron patterns are trusted', jobs, 'validateTiming(schedule.timing)', 'undefined'),
+  mutant('one bad transaction fails its message', checks, 'indexes.push(index);', ''),
+  mutant('a decode error blames another caller', checks, 'itemsBefore + index', 'index'),
+  mutant(
+    'an encoding error escapes into the apply loop',
+    'server/rpc/ack-entries.ts',
+    'encodeOrEmpty(context, result)',
+    'encodeResult(result)',
+  ),
+  mutant(
+    'bytes around a stored element are lost',
+    'codec/stored-json.ts',
+    ' && around.every(isArrayPunctuation)',
+    '',
+  ),
+  mutant(
+    'a migrated key cannot be encoded',
+    'machines/keys/migrated-key.ts',
+    'keyMaxBytes + 1',
+    'keyMaxBytes',
+  ),
+];

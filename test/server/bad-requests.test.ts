@@ -1,0 +1,8 @@
+import test from 'ava';
+import { isolationCases } from './isolation-cases.ts';
+import { storedDataCases } from './stored-data-cases.ts';
+import { validationCases } from './validation-cases.ts';
+
+for (const { title, play } of [...validationCases, ...isolationCases, ...storedDataCases]) {
+  test(title, t => t.notThrowsAsync(async () => play()));
+}

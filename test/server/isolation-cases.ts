@@ -1,0 +1,184 @@
+import assert from 'node:assert/strict';
+import { EventEmitter } from 'node:events';
+import { status } from '@grpc/grpc-js';
+import type { DeskListener } from '../../src/host/job-dispatcher.ts';
+import type { AckSubscriber } from '../../src/host/requests.ts';
+import { decodeCommand } from '../../src/machines/frame/command.ts';
+import { encodeFilter, encodeQuery } from '../../src/machines/query.ts';
+import { clientService } from '../../src/server/client-service.ts';
+import type { AckEntriesReply } from '../../src/transport/generated/gossipraft/AckEntriesReply.ts';
+import type { QueriesReply } from '../../src/transport/generated/gossipraft/QueriesReply.ts';
+import type { WatchReply } from '../../src/transport/generated/gossipraft/WatchReply.ts';
+import type { Case } from '../fixtures/cases.ts';
+import { only, putKey } from '../fixtures/commands.ts';
+import { clientOfFakes } from '../fixtures/fake-servers.ts';
+import { Owner } from '../fixtures/owner.ts';
+import { until } from '../fixtures/until.ts';
+import { LogOn } from '../machines/frame/log-on.ts';
+
+const cluster = { clusterId: 'id', clusterName: 'test' };
+const throwBug = (): never => {
+  throw new Error('injected');
+};
+
+/** Calls an RPC handler with a mock stream and a mock server. */
+function invoke<Reply>(name: string, parts: object, fields: object = {}) {
+  const logged: unknown[] = [];
+  const replies: Reply[] = [];
+  const statuses: number[] = [];
+  const handlers: Record<string, unknown> = clientService({
+    cluster: () => cluster,
+    host: { view: () => ({ role: 'leader', peers: [], timings: { heartbeatIntervalMs: 1000 } }) },
+    callers: new Set(),
+    onRequestError: (error: unknown) => logged.push(error),
+    ...parts,
+  } as never);
+  const call = Object.assign(new EventEmitter(), {
+    request: { ...cluster, ...fields },
+    write: (reply: Reply) => replies.push(reply),
+    getDeadline: () => Number.POSITIVE_INFINITY,
+    getPeer: () => '',
+    sendMetadata: () => undefined,
+    end: () => undefined,
+  });
+  const fail = ({ code }: { code: number }) => statuses.push(code);
+  call.on('error', fail);
+  assert.doesNotThrow(() => {
+    (handlers[name] as (call: unknown, callback: unknown) => void)(call, fail);
+    call.emit('data', call.request);
+  });
+  return { logged, replies, statuses, close: () => call.emit('close') };
+}
+
+async function checkQueries(): Promise<void> {
+  const page = (data: Buffer) => ({
+    entries: [{ seq: 1, term: 1, data }],
+    lastSeq: 1,
+    firstKept: 1,
+  });
+  const answers = [
+    throwBug,
+    () => ({ entries: [], lastSeq: -1 }),
+    () => page(Buffer.alloc(2 ** 25)),
+    () => page(Buffer.from('{}')),
+  ];
+  const name = 'journal.entries';
+  const query = {
+    name,
+    fields: encodeQuery(name, { from: 1, limit: 1 }),
+    consistency: 'CONSISTENCY_LOCAL',
+    minIndex: 0,
+  };
+  const queries = [query, query, query, query, { ...query, fields: Buffer.of(255) }].map(
+    (query, id) => ({ id, leftMs: 60_000, query }),
+  );
+  const ask = async () => ({ answer: answers.shift()?.(), warrant: { consistency: 'local' } });
+  const { replies, logged } = invoke<QueriesReply>('Queries', { queries: { ask } }, { queries });
+  const all = () => replies.flatMap(message => message.replies ?? []);
+  await until('all replies', () => all().length === queries.length);
+  assert.deepEqual(
+    queries.map(({ id }) => all().find(one => one.id === id)?.reply?.refused?.reason),
+    ['REFUSAL_INTERNAL', 'REFUSAL_INTERNAL', 'REFUSAL_TOO_LARGE', undefined, 'REFUSAL_INVALID'],
+  );
+  assert.equal(logged.length, 2);
+}
+
+async function checkAcks(): Promise<void> {
+  const subscribe = (_: number, subscriber: AckSubscriber) => {
+    for (const place of [-1, 0])
+      subscriber.acknowledged({ result: { type: 'aborted', place, reason: '' } } as never);
+    return () => undefined;
+  };
+  const { replies, close } = invoke<AckEntriesReply>(
+    'AckEntries',
+    { requests: { subscribe } },
+    { sessionId: 1 },
+  );
+  await Promise.resolve();
+  close();
+  assert.deepEqual(
+    replies.at(-1)?.acks?.map(({ result }) => result?.length === 0),
+    [true, false],
+  );
+}
+
+function checkWatch(): void {
+  const log = new LogOn();
+  log.open();
+  const applied = new EventEmitter();
+  const onAdvance = (run: () => void) => {
+    applied.on('entry', run);
+    return () => undefined;
+  };
+  const filter = encodeFilter('keys', { start: '', end: '', puts: true } as never);
+  const parts = {
+    applyLoop: log,
+    requests: { onAdvance },
+    queries: { view: () => ({ leaseRemainingMs: () => -1 }) },
+  };
+  const { replies, close } = invoke<WatchReply>('Watch', parts, { machine: 'keys', filter });
+  log.do(putKey('k', 'v', 1000));
+  try {
+    assert.doesNotThrow(() => applied.emit('entry'));
+  } finally {
+    close();
+  }
+  assert.equal(replies.at(-1)?.ended?.reason, 'REFUSAL_INTERNAL');
+}
+
+function checkWork(): void {
+  const open = (listener: DeskListener) => {
+    listener.handed('claim');
+    return { close: () => undefined };
+  };
+  const { replies, statuses, close } = invoke('Work', {
+    dispatcher: { open },
+    applyLoop: new LogOn(),
+    queries: { view: throwBug },
+  });
+  close();
+  assert.deepEqual([replies[0], statuses], [{ id: 'claim' }, []]);
+}
+
+async function checkRetry(): Promise<void> {
+  const owner = new Owner();
+  const messages: number[][] = [];
+  const submit = () =>
+    client.transact(only(putKey('k', 'v')), { timeoutMs: 30_000 }).catch(() => undefined);
+  const client = await clientOfFakes(owner, [
+    {
+      PutEntries: call => {
+        call.on('data', ({ requestId, commands }) => {
+          const command = decodeCommand(commands[0]);
+          assert(command.type === 'transact');
+          if (messages.push(command.items.map(({ sequence }) => sequence)) > 1) return;
+          void submit();
+          call.write({ requestId, refused: { reason: 'REFUSAL_INVALID', transactions: [0] } });
+        });
+      },
+    },
+  ]);
+  try {
+    void Promise.all([submit(), submit(), submit()]);
+    const retry = await until('the retry', () => messages.slice(1).find(one => one.includes(2)));
+    assert.deepEqual(retry, [2, 3]);
+  } finally {
+    await owner.end();
+  }
+}
+
+export const isolationCases: readonly Case[] = [
+  ...['DescribeServer', 'AckEntries', 'PutEntries'].map(name => ({
+    title: `an exception in the ${name} handler is logged and fails only that call`,
+    play: async () => {
+      const { statuses, logged } = invoke(name, { host: { view: throwBug } }, { sessionId: 1 });
+      await until('the status', () => statuses.length > 0);
+      assert.deepEqual([statuses, logged.length], [[status.INTERNAL], 1]);
+    },
+  })),
+  { title: 'a query that cannot be decoded, run or encoded fails alone', play: checkQueries },
+  { title: 'a result that cannot be encoded does not affect other acks', play: checkAcks },
+  { title: 'an event that cannot be encoded ends only its watch', play: checkWatch },
+  { title: 'a claim response that fails leaves the work stream open', play: checkWork },
+  { title: 'the rest of a rejected message is resent without new requests', play: checkRetry },
+];

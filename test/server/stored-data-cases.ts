@@ -1,0 +1,67 @@
+import assert from 'node:assert/strict';
+import { prepareReplay } from '../../src/cli/prepare-replay.ts';
+import { utf8BytesOf } from '../../src/codec/byte-string.ts';
+import { splitJsonArray } from '../../src/codec/split-json-array.ts';
+import { restoredCommand } from '../../src/machines/frame/command-lines.ts';
+import { keyRange } from '../../src/machines/keys/key-range.ts';
+import { endOfStoredKey } from '../../src/machines/keys/migrated-key.ts';
+import { encodeAnswer, encodeChange, encodeQuery } from '../../src/machines/query.ts';
+import { operationText } from '../../src/machines/transaction.ts';
+import type { Case } from '../fixtures/cases.ts';
+import { addingJob } from '../fixtures/commands.ts';
+import { JobsApp } from '../gateway/jobs-app.ts';
+
+/** Stored bytes in Latin-1, and the JSON that is restored from them. */
+const batches = [
+  ['{"a":1}', '[{"malformed":"{\\"a\\":1}"}]'],
+  ['[{"a":1},oops]', '[{"a":1},{"malformed":"oops]"}]'],
+  ['[{}] rest', '[{"malformed":"[{}] rest"}]'],
+  ['[{},1]', '[{},{"malformed":"1"}]'],
+  ['[\xff]', '[{"malformed_base64":"W/9d"}]'],
+] as const;
+
+export const storedDataCases: readonly Case[] = [
+  ...batches.map(([stored, expected]) => ({
+    title: `the malformed batch ${stored} survives the text mirror and a restore`,
+    play: () => {
+      const data = Buffer.from(stored, 'latin1');
+      const count = splitJsonArray(data).length;
+      const line = operationText({ op: 'journal.append', batchId: 'b', count, data });
+      const [restored] = prepareReplay(restoredCommand(`${line} 1`) ?? assert.fail(line)).success;
+      assert(restored?.op === 'journal.append');
+      assert.deepEqual([String(restored.data), restored.count], [expected, count]);
+    },
+  })),
+  {
+    title: 'a stored job with a malformed payload and an impossible date is served as JSON',
+    play: async () => {
+      const app = new JobsApp();
+      const add = addingJob('not json');
+      assert(add.op === 'jobs.add');
+      app.log.do({
+        ...add,
+        jobs: add.jobs.map(job => ({ ...job, name: 'old', startsAtMs: 9e15 })),
+      });
+      const { text } = await app.get('/v1/jobs/old');
+      assert.match(text, /"payload":\{"malformed":"not json"\}/);
+      assert.equal(JSON.parse(text).starts_at, '9999-12-31T23:59:59.999Z');
+    },
+  },
+  {
+    title: 'a migrated key of 1,025 bytes fits a lookup, a page boundary and a watch event',
+    play: () =>
+      assert.doesNotThrow(() => {
+        const key = utf8BytesOf(`\u0001\0${'z'.repeat(1023)}`);
+        encodeQuery('keys.range', keyRange({ start: key, end: endOfStoredKey(key), limit: 1 }));
+        encodeAnswer('keys.range', {
+          items: [],
+          next: key,
+          isMore: true,
+          count: 1,
+          revision: 1,
+          oldest: 1,
+        });
+        encodeChange('keys', { key, revision: 1, item: undefined, previous: undefined });
+      }),
+  },
+];

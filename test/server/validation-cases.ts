@@ -1,0 +1,159 @@
+import assert from 'node:assert/strict';
+import { utf8BytesOf } from '../../src/codec/byte-string.ts';
+import { encodeRequest, encodeTransact } from '../../src/machines/frame/command.ts';
+import type { Operation } from '../../src/machines/machines.ts';
+import { InvalidTransactions, readTransactions } from '../../src/server/command-checks.ts';
+import type { Case } from '../fixtures/cases.ts';
+import { append, only, putKey } from '../fixtures/commands.ts';
+import { unitOf } from '../fixtures/fleet.ts';
+
+const template = { queue: 'q', type: 't', group: '', payload: utf8BytesOf('"ü"') };
+const job = (fields: object) => ({
+  op: 'jobs.add',
+  jobs: [{ ...template, delayMs: 0, startsAtMs: 0, ...fields }],
+});
+const schedule = (fields: object) => ({
+  op: 'schedules.put',
+  id: 's',
+  timing: { type: 'every', everyMs: 1000 },
+  missed: 'one',
+  overlap: 'skip',
+  ...template,
+  ...fields,
+});
+const cron = (pattern: string, timezone = 'UTC') =>
+  schedule({ timing: { type: 'cron', pattern, timezone } });
+const settle = (fields: object) => ({
+  op: 'jobs.settle',
+  words: [{ id: 'a', token: 1, ...fields }],
+});
+const configure = (queue: string, settings: object) => ({
+  op: 'jobs.configure',
+  queue,
+  settings,
+  unset: [],
+});
+const deploy = (fields: object) => ({
+  op: 'services.deploy',
+  name: 'shop',
+  source: '',
+  by: '',
+  units: [unitOf('web', fields)],
+});
+const service = (fields: object, driver = 'process') =>
+  deploy({
+    driver,
+    content: JSON.stringify({ services: [{ name: 'web', command: ['x'], ...fields }] }),
+  });
+const mount = (source: string, target: string) =>
+  service({ image: 'x', mounts: [{ kind: 'folder', source, target, isReadOnly: true }] }, 'docker');
+const nested = (depth: number) => append('b', 1, `[${'{"a":'.repeat(depth)}1${'}'.repeat(depth)}]`);
+
+/** An operation, and a part of the message that must reject it. */
+const invalid: readonly (readonly [object, string])[] = [
+  [append('b', 1, '{"a":{}}'), 'data is not an array'],
+  [append('b', 1, '[{a:1}]'), 'data is not valid UTF-8 JSON: error at byte 2'],
+  [append('b', 2, '[{},1]'), 'data[1]'],
+  [append('b', 2, '[{}]'), 'count is 2'],
+  [nested(101), '101 nested'],
+  [{ ...putKey('k', 'v'), type: 'a\r\nb: c' }, 'type is "a'],
+  [{ op: 'keys.acquire', lock: 'x'.repeat(257), holder: 'me', ttlMs: 1 }, 'lock has 257'],
+  [job({ payload: 'text' }), 'jobs[0].payload'],
+  [job({ queue: 'a/b' }), 'jobs[0].queue'],
+  [job({ type: '..' }), 'jobs[0].type'],
+  [job({ group: '\n' }), 'jobs[0].group'],
+  [job({ name: 'events' }), 'jobs[0].name'],
+  [job({ startsAtMs: 9e15 }), 'startsAtMs'],
+  [job({ rules: { backoff: { kind: 'fixed', ms: 2, maxMs: 1 } } }), 'backoff.maxMs'],
+  [settle({ type: 'complete', result: '' }), 'words[0].result'],
+  [settle({ type: 'heartbeat', progress: '50%' }), 'words[0].progress'],
+  [{ op: 'jobs.finish', id: 'a', token: 1, result: '"\xff"' }, '].result'],
+  [{ op: 'jobs.claim', takers: [{ id: 'a', worker: '\n', queues: [], max: 1 }] }, 'worker'],
+  [configure('a/b', { isPaused: true }), '].queue'],
+  [configure('q', { keep: { done: 2e6, dead: 0, cancelled: 0, expired: 0 } }), 'keep.done'],
+  [schedule({ id: '.' }), '].id'],
+  [schedule({ payload: '{' }), '].payload'],
+  [schedule({ timing: { type: 'every', everyMs: 999 } }), 'timing.everyMs'],
+  [cron('daily'), 'timing.pattern'],
+  [cron('* * * * *', 'Mars/Olympus'), 'timing.timezone'],
+  [{ ...deploy({}), name: '../x' }, 'name is "../x"'],
+  [deploy({ content: 'services:' }), 'content is not'],
+  [deploy({ content: '{}' }), 'content.services is invalid'],
+  [deploy({ services: ['web', 'db'] }), 'must define each'],
+  [service({ name: 'other' }), 'services[0].name'],
+  [service({ after: [{ service: 'web', is: 'started' }] }), 'cycle'],
+  [service({ ports: Array.from({ length: 2000 }, () => 80) }), '2000 ports'],
+  [service({ stopSignal: 'SIGNONE' }), 'stopSignal'],
+  [service({ environment: Object.fromEntries([['PATH', '.']]) }), 'environment.PATH'],
+  [service({ workingFolder: '../x' }), 'workingFolder'],
+  [service({}, 'docker'), 'image'],
+  [mount('/data/engine.sock', '/data'), 'mounts[0].source'],
+  [mount('/data', 'data'), 'mounts[0].target'],
+  [{ op: 'keys.limit', setsMax: 1, bytesMax: 1, ageMs: 0 }, 'keys.limit'],
+  [{ op: 'jobs.limit', bytesMax: 0 }, 'jobs.limit'],
+  [{ op: 'leases.expire', leases: [] }, 'leases.expire'],
+  [{ op: 'schedules.fire', id: 's', slotsMs: [], throughMs: 9e15 }, 'schedules.fire'],
+  [{ op: 'services.renew', nodes: [], leader: 'n0' }, 'services.renew'],
+];
+const valid = [
+  nested(100),
+  job({}),
+  schedule({}),
+  cron('0 8 * * MON', 'Europe/Rome'),
+  settle({ type: 'complete' }),
+  configure('a/b', {}),
+  service({}),
+  mount('/data', '/data'),
+];
+
+const request = (operation: object, branch = 'success'): Buffer =>
+  encodeRequest({
+    idempotency: undefined,
+    transaction: { ...only(), [branch]: [operation as Operation] },
+  });
+const command = (...requests: Buffer[]): Buffer =>
+  encodeTransact(
+    { session: 1, ackedBelow: 0 },
+    requests.map((request, sequence) => ({ sequence, request })),
+  );
+const good = request(putKey('k', 'v'));
+
+function refusalOf(...commands: Buffer[]) {
+  try {
+    readTransactions(commands);
+    return undefined;
+  } catch (error) {
+    assert(error instanceof InvalidTransactions, String(error));
+    return error.refusal;
+  }
+}
+
+export const validationCases: readonly Case[] = [
+  ...invalid.map(([operation, text]) => ({
+    title: `admission rejects only the invalid transactions, in either branch: ${text}`,
+    play: () => {
+      const refusal = refusalOf(
+        command(good, request(operation)),
+        command(good, request(operation, 'failure')),
+      );
+      assert.deepEqual(refusal?.transactions, [1, 3]);
+      const [first = '', second = ''] = refusal?.violations ?? [];
+      assert(first.startsWith('success[0].') && first.includes(text), first);
+      assert.equal(second, first.replace('success', 'failure'));
+    },
+  })),
+  {
+    title: 'admission accepts valid operations at the limits',
+    play: () => assert.equal(refusalOf(command(...valid.map(one => request(one)))), undefined),
+  },
+  {
+    title: 'admission rejects only the transaction that cannot be decoded',
+    play: () => {
+      const unknownOperation = Buffer.of(0, 0, 1, 127, 0);
+      assert.deepEqual(
+        refusalOf(command(good), command(good, unknownOperation, good))?.transactions,
+        [2],
+      );
+    },
+  },
+];
