@@ -1,5 +1,6 @@
 import { type ByteString, byteStringOf, bytesOf, isByteString } from '../codec/byte-string.ts';
-import { storedKeyMaxBytes } from '../machines/keys/migrated-key.ts';
+import { keyMaxBytes } from '../machines/keys/item.ts';
+import { isLongMigratedKey, storedKeyMaxBytes } from '../machines/keys/migrated-key.ts';
 import { isReserved } from '../machines/keys/reserved.ts';
 
 /** A control byte takes six characters in JSON, which are eight in Base64. */
@@ -19,7 +20,9 @@ export function cursorOf(text: string): Cursor | 'none' | undefined {
     const [revision, start] = JSON.parse(Buffer.from(text, 'base64url').toString());
     if (!Number.isSafeInteger(revision) || revision < 1) return undefined;
     // It begins at a key of people's: anything else was made up, and may be no key at all.
-    const isKey = isByteString(start, storedKeyMaxBytes) && start !== '' && !isReserved(start);
+    const isMigrated = isByteString(start, storedKeyMaxBytes) && isLongMigratedKey(start);
+    const isKey =
+      (isMigrated || isByteString(start, keyMaxBytes)) && start !== '' && !isReserved(start);
     return isKey ? { revision, start } : undefined;
   } catch {
     return undefined;

@@ -120,6 +120,8 @@ function checkReads(log: LogOn, random: Random): void {
       }
     });
   }
+  // The first restore shares job rules that equal the defaults, which shortens their encoding.
+  log.restart();
   const snapshot = textOf(log.state);
   log.restart();
   assert.equal(textOf(log.state), snapshot);
