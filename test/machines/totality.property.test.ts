@@ -4,6 +4,7 @@ import { decode, encode, type Shape } from '../../src/codec/shape.ts';
 import type { Entry } from '../../src/consensus/types.ts';
 import { type Command, encodeCommand } from '../../src/machines/frame/command.ts';
 import { commandTexts } from '../../src/machines/frame/command-text.ts';
+import { figuresOf } from '../../src/machines/frame/figures.ts';
 import { decodeResult, encodeResult } from '../../src/machines/frame/result.ts';
 import { QueryRefused } from '../../src/machines/machine.ts';
 import {
@@ -31,7 +32,7 @@ import { valueBySeed } from '../codec/chance-reader.ts';
 import { forEachSeed } from '../codec/mutate-bytes.ts';
 import { alone } from '../fixtures/commands.ts';
 import { changes, conditions, type Declared, operations, queries } from './frame/any-values.ts';
-import { LogOn, textOf } from './frame/log-on.ts';
+import { LogOn } from './frame/log-on.ts';
 import { blindView } from './stage.ts';
 
 /*
@@ -67,14 +68,19 @@ function distort(value: unknown, random: Random): unknown {
     : value.with(Number(key), distort(child, random));
 }
 
+/** Undefined if the codec cannot carry the value: no server can receive it. */
+function roundTrip<Value>(shape: Shape<Value>, value: Value): Value | undefined {
+  try {
+    return decode(shape, encode(shape, value));
+  } catch {
+    return undefined;
+  }
+}
+
 function distortWithin<Value>(shape: Shape<Value>, original: Value, random: Random): Value {
   let value = original;
   for (let attempts = random.pick([0, 0, 2, 10]); attempts > 0; attempts -= 1) {
-    try {
-      value = decode(shape, encode(shape, distort(value, random) as Value));
-    } catch {
-      // The codec cannot carry this value, so no server receives it.
-    }
+    value = roundTrip(shape, distort(value, random) as Value) ?? value;
   }
   return value;
 }
@@ -120,11 +126,9 @@ function checkReads(log: LogOn, random: Random): void {
       }
     });
   }
-  // The first restore shares job rules that equal the defaults, which shortens their encoding.
+  const figures = figuresOf(log.state);
   log.restart();
-  const snapshot = textOf(log.state);
-  log.restart();
-  assert.equal(textOf(log.state), snapshot);
+  assert.deepEqual(figuresOf(log.state), figures);
 }
 
 function apply(log: LogOn, reference: ModelLog, command: Command): void {
@@ -144,6 +148,7 @@ function apply(log: LogOn, reference: ModelLog, command: Command): void {
 function play(seed: number, applied: Set<string>): void {
   const random = new Random(seed);
   const log = new LogOn();
+  log.wallMs = Date.UTC(2030, 0);
   // The reference models generate operations that refer to existing keys, jobs and instances.
   const reference = new ModelLog();
   const model = models[seed % models.length] ?? assert.fail('no model');
@@ -162,6 +167,8 @@ function play(seed: number, applied: Set<string>): void {
     const drawn = random.chance(0.3)
       ? ({ ...generate(declared, random), op: declared.name } as Operation)
       : distortWithin(operationShape, model.operation(random, known), random);
+    // A model may increment a counter that is already at its maximum.
+    if (roundTrip(operationShape, drawn) === undefined) continue;
     // Every release compared the count with the data, so it cannot overflow.
     const operation = drawn.op === 'journal.append' ? { ...drawn, count: 1 } : drawn;
     const condition = pick(conditions, random);
