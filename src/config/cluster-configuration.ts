@@ -63,7 +63,8 @@ const timingShape = z
     },
   )
   .transform(
-    ({ profile, ...own }): TimingValues => ({ ...timingProfiles[profile], ...withoutGaps(own) }),
+    ({ profile, ...own }): TimingValues =>
+      completeTiming(timingProfiles[profile], withoutGaps(own)),
   )
   .superRefine(({ heartbeatMs, electionMs, leaseMs }, context) => {
     const refuse = (field: string, message: string): void =>
@@ -83,6 +84,20 @@ const timingShape = z
       refuse('leaseMs', `expected at most twice the election time of ${electionMs} ms: ${why}`);
     }
   });
+
+/**
+ * Fills in omitted values from the profile. If the profile's value conflicts with the given ones,
+ * it is derived from them instead, with the heartbeat ratios of the default profile.
+ */
+function completeTiming(profile: TimingValues, given: Partial<TimingValues>): TimingValues {
+  const { heartbeatMs = profile.heartbeatMs } = given;
+  const isElectionTooShort = profile.electionMs < 3 * heartbeatMs;
+  const { electionMs = isElectionTooShort ? 5 * heartbeatMs : profile.electionMs } = given;
+  let { leaseMs } = profile;
+  if (leaseMs < 2 * heartbeatMs) leaseMs = Math.ceil(2.5 * heartbeatMs);
+  if (leaseMs > 2 * electionMs) leaseMs = electionMs;
+  return { heartbeatMs, electionMs, leaseMs: given.leaseMs ?? leaseMs };
+}
 
 const withoutGaps = <T extends object>(values: T): { [Key in keyof T]?: NonNullable<T[Key]> } =>
   Object.fromEntries(Object.entries(values).filter(([, value]) => value !== undefined)) as {

@@ -50,7 +50,7 @@ const wrong: readonly (readonly [string, unknown, string, RegExp])[] = [
   ],
   [
     'an election that a late heartbeat starts',
-    { nodes: { n0: node }, timing: { heartbeatMs: 400, leaseMs: 900 } },
+    { nodes: { n0: node }, timing: { heartbeatMs: 400, electionMs: 1000, leaseMs: 900 } },
     'timing.electionMs',
     /at least 3 heartbeats/,
   ],
