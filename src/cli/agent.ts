@@ -11,6 +11,7 @@ import { clientOf } from '../client/client-of.ts';
 import type { ClusterClient } from '../client/cluster-client.ts';
 import type { LoadedConfiguration } from '../config/load-configuration.ts';
 import { StartupError } from '../errors/startup-error.ts';
+import { resolveOutputRoot } from '../storage/output-root.ts';
 import { ClusterAgentDoor } from './agent-door.ts';
 import { driversOf, hasDeployment, UsableDrivers, wantedDrivers } from './agent-drivers.ts';
 import { memoryIn, takeOver } from './agent-files.ts';
@@ -40,7 +41,7 @@ export async function runAgent(name: string): Promise<void> {
     hasServer = false;
   });
   const [configuration] = (await once(process, 'message')) as [LoadedConfiguration];
-  const folder = join(configuration.dataRoot, 'services', name);
+  const folder = join(resolveOutputRoot(configuration.dataRoot, name), 'services', name);
   mkdirSync(folder, { recursive: true, mode: 0o700 });
   const starting = startAgent(name, configuration, folder);
   stopOnSignal(async () => (await starting).close(), { outlivesParent: true });

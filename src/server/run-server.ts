@@ -8,16 +8,16 @@ import type { SnapshotStore } from '../host/surroundings.ts';
 import { EventLog } from '../logging/event-log.ts';
 import { sentMessagesText } from '../logging/log-report.ts';
 import { nodeFileSystem } from '../storage/file-system.ts';
+import { resolveOutputRoot } from '../storage/output-root.ts';
 import { openServerStorage, type ServerStorage } from '../storage/server-storage.ts';
 import { writeSnapshot } from '../storage/snapshot-file.ts';
 import { type GrpcServer, startGrpcServer } from '../transport/grpc-server.ts';
 import { createGrpcTransport } from '../transport/grpc-transport.ts';
-import { ClientToServer } from '../transport/proto-definitions.ts';
 import type { Transport, TransportListener } from '../transport/transport.ts';
 import { type TroubleCounts, troubledTransport } from '../transport/troubled-transport.ts';
 import { type LogIndex, mebibyte, type NodeId } from '../words.ts';
 import { bootReplica } from './boot-replica.ts';
-import { clientService } from './client-service.ts';
+import { createClientServices } from './client-service.ts';
 import { DatabaseRecords } from './database-records.ts';
 import { diskStanding, tellWhatWasFound, watchSpace } from './disk-events.ts';
 import { diskSentence } from './disk-sentence.ts';
@@ -68,7 +68,7 @@ export async function runServer(options: ServerOptions): Promise<RunningServer> 
   assertServerOptions(options);
   const { configuration, dataRoot, nodeId } = options;
   const endpoint = endpointOf(options);
-  const file = join(dataRoot, 'logs', `${nodeId}.log`);
+  const file = join(resolveOutputRoot(dataRoot, nodeId), 'logs', `${nodeId}.log`);
   const { isDebug } = options.settings;
   const eventLog = new EventLog({ name: nodeId, format: options.logFormat, file, isDebug });
   for (const warning of configuration.warnings) eventLog.say('warn', warning);
@@ -253,10 +253,10 @@ function wire(
     openChanges: [],
     ...diskStanding(storage, keeper),
   };
-  const forClients = { definition: ClientToServer.service, implementation: clientService(context) };
+  const forClients = createClientServices(context, text => eventLog.say('warn', text));
   return {
     context,
-    services: [service, forClients, ...serveClient(context, configuration.limits)],
+    services: [service, ...forClients, ...serveClient(context, configuration.limits)],
     breakOff: () => snapshotStore.fetcher.cancel(),
     keeper,
     standing,

@@ -1,6 +1,7 @@
 import type { EventLog } from '../logging/event-log.ts';
 import type { ReplicatedState } from '../machines/frame/replicated-state.ts';
 import { type ServicesState, servicesSlot } from '../machines/services/state.ts';
+import { resolveOutputRoot } from '../storage/output-root.ts';
 import { DecisionFile, decisionPath } from './decision-file.ts';
 import { RequestTimes } from './request-times.ts';
 import type { ServerOptions } from './server-options.ts';
@@ -27,7 +28,9 @@ export class ServiceRecords {
     this.#eventLog = eventLog;
     this.#toldIndex = toldIndex;
     this.#known = this.#now;
-    this.times = hasTimes ? new RequestTimes(dataRoot, nodeId) : undefined;
+    this.times = hasTimes
+      ? new RequestTimes(resolveOutputRoot(dataRoot, nodeId), nodeId)
+      : undefined;
     if (logPath === undefined) return;
     const path = decisionPath(logPath, nodeId);
     this.#file = new DecisionFile({

@@ -1,5 +1,6 @@
 import type { View } from '../consensus/protocol.ts';
 import type { EventLog } from '../logging/event-log.ts';
+import { resolveOutputRoot } from '../storage/output-root.ts';
 import type { ServerStorage } from '../storage/server-storage.ts';
 import type { NodeId } from '../words.ts';
 import type { LoadedState } from './load-state.ts';
@@ -16,7 +17,7 @@ export function textRecordsFor(
   if (!hasTextRecords) return undefined;
   return new TextRecords({
     self: nodeId as NodeId,
-    root: dataRoot,
+    root: resolveOutputRoot(dataRoot, nodeId),
     servers: standing.identity.listedServers.map(({ id }) => id),
     lineCount: standing.appliedIndex,
     isNew: storage.isNew,

@@ -1,0 +1,25 @@
+import { accessSync, constants, existsSync } from 'node:fs';
+import { join } from 'node:path';
+
+/**
+ * Returns the directory for a server's log files, text records, measurements and agent state.
+ * This is the data root, unless only the server's own data directory is writable, as with a volume
+ * mounted into a read-only container.
+ */
+export function resolveOutputRoot(dataRoot: string, nodeId: string): string {
+  const directory = join(dataRoot, nodeId);
+  const inside = join(directory, 'gossip-raft-output');
+  // Once chosen it stays in use: an agent must find the records of the services that still run.
+  if (existsSync(inside)) return inside;
+  if (isWritable(dataRoot) || isWritable(join(dataRoot, 'logs'))) return dataRoot;
+  return isWritable(directory) ? inside : dataRoot;
+}
+
+function isWritable(path: string): boolean {
+  try {
+    accessSync(path, constants.W_OK);
+    return true;
+  } catch {
+    return false;
+  }
+}
