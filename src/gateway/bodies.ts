@@ -37,12 +37,22 @@ export const noBody: BodyRule<undefined> = {
   async read(ctx) {
     requireDeliberate(ctx);
     const hasBody = Number(ctx.get('Content-Length')) > 0 || ctx.get('Transfer-Encoding') !== '';
-    if (!hasBody) return { value: undefined, bytes: noBytes };
-    ctx.req.resume();
+    if (!hasBody || (await isEmptyBody(ctx))) return { value: undefined, bytes: noBytes };
     const detail = `${ctx.method} ${ctx.path} takes no body`;
     throw new RequestProblem('badBody', detail, 'Leave it out; parameters go behind a "?".');
   },
 };
+
+/** Reads the body. `{}` counts as empty, because many HTTP clients send it by default. */
+async function isEmptyBody(ctx: Exchange): Promise<boolean> {
+  try {
+    const text = (await readBody(ctx, smallBody)).toString().trim();
+    return text === '' || /^\{\s*\}$/.test(text);
+  } catch (error) {
+    if (error instanceof RequestProblem && error.code === 'tooLarge') return false;
+    throw error;
+  }
+}
 
 /** Any bytes, kept as they came. */
 export const anyBytes: BodyRule<Buffer> = {

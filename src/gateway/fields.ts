@@ -27,9 +27,9 @@ export const wholeNumber = ({ min, max }: { readonly min: number; readonly max: 
 /** How many rows a page has. */
 export const pageLimit = () => wholeNumber({ min: 1, max: 1000 }).default(100);
 
-const flags: Readonly<Record<string, boolean>> = { true: true, false: false };
+const flags: Readonly<Record<string, boolean>> = { true: true, false: false, 1: true, 0: false };
 export const flag = () =>
-  read(text => (Object.hasOwn(flags, text) ? flags[text] : undefined), 'true or false');
+  read(text => (Object.hasOwn(flags, text) ? flags[text] : undefined), 'true or false (or 1 or 0)');
 
 /** Seconds, with a fraction if need be; in milliseconds. */
 export const seconds = () =>

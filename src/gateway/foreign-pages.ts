@@ -7,6 +7,9 @@ import { RequestProblem } from './problem.ts';
  * simple ones for it: GET, HEAD, or POST with a type that a form can have, and no headers of its
  * own. For everything else it asks first (OPTIONS), and is never given leave. So a POST needs the
  * JSON type or a header that no form has; and what a browser says about the page that sends counts.
+ *
+ * Browsers add Origin to every POST (Fetch standard, "append a request Origin header"). A request
+ * with neither Origin nor Sec-Fetch-Site therefore needs no special header or content type.
  */
 
 /** Says nothing that is kept: whether we are alive, whether we serve, figures. */
@@ -31,23 +34,33 @@ export function labelAnswer(ctx: Exchange): void {
 
 /** Turns away what other sites' pages send, and what is meant for another host. */
 export function refuseForeignPages(ctx: Exchange, allowedHosts: readonly string[]): void {
-  refuseForeignHost(ctx, allowedHosts);
+  requireHost(ctx);
   const isPublicRead = (ctx.method === 'GET' || ctx.method === 'HEAD') && publicPaths.has(ctx.path);
-  if (!isPublicRead) refuseForeignOrigin(ctx);
+  // Probes and metrics scrapers use whichever name service discovery gave them.
+  if (isPublicRead) return;
+  refuseForeignHost(ctx, allowedHosts);
+  refuseForeignOrigin(ctx);
+}
+
+const isFromBrowser = ({ req: { headers } }: Exchange): boolean =>
+  headers.origin !== undefined || headers['sec-fetch-site'] !== undefined;
+
+function requireHost(ctx: Exchange): void {
+  if (ctx.req.headers.host === undefined && ctx.req.httpVersion !== '1.0') {
+    throw new RequestProblem('badRequest', 'the header Host is missing', 'HTTP/1.1 needs one.');
+  }
 }
 
 function refuseForeignHost(ctx: Exchange, allowedHosts: readonly string[]): void {
   const { host } = ctx.req.headers;
-  if (host === undefined && ctx.req.httpVersion !== '1.0') {
-    throw new RequestProblem('badRequest', 'the header Host is missing', 'HTTP/1.1 needs one.');
-  }
   // HTTP/1.0 knows none; every browser sends one.
   if (host === undefined || isKnownHost(host, allowedHosts)) return;
   const name = JSON.stringify(host.slice(0, 100));
   const hint =
     'Use an address or localhost, or list the name: --allowed-hosts, or "allowedHosts" in the ' +
     'configuration.';
-  throw new RequestProblem('foreignHost', `the header Host is ${name}, which is not ours`, hint);
+  const detail = `the Host header is ${name}, which is not listed in the allowedHosts setting`;
+  throw new RequestProblem('foreignHost', detail, hint);
 }
 
 function refuseForeignOrigin(ctx: Exchange): void {
@@ -70,14 +83,14 @@ function isOwn(origin: string, ctx: Exchange): boolean {
 
 /** Was this POST meant, or could any form have sent it? */
 export function requireDeliberate(ctx: Exchange): void {
-  if (ctx.method !== 'POST' || ctx.get(deliberateHeader) !== '') return;
+  if (ctx.method !== 'POST' || !isFromBrowser(ctx) || ctx.get(deliberateHeader) !== '') return;
   if (jsonType.test(typeOf(ctx))) return;
   const detail = `the header ${deliberateHeader} is missing: any web page could have sent this`;
   const hint = `Send it: ${curlLine(ctx, `-H '${deliberateHeader}: 1'`)}`;
   throw new RequestProblem('missingHeader', detail, hint);
 }
 
-/** JSON must say so: what a form can send is refused. */
+/** Requires a browser to declare a JSON content type, which an HTML form cannot do. */
 export const requireJson = (ctx: Exchange, curlFlags: string): void =>
   requireType(ctx, [jsonType], 'JSON', curlFlags);
 
@@ -88,6 +101,7 @@ export function requireType(
   name: string,
   curlFlags: string,
 ): void {
+  if (!isFromBrowser(ctx)) return;
   const type = typeOf(ctx);
   if (types.some(one => one.test(type))) return;
   const detail =

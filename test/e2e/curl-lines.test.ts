@@ -68,7 +68,7 @@ test('the line that a refusal shows works', async t => {
     `curl -s -X POST ${base}/put_key -d '{"hello":"world"}'`,
   ];
   for (const line of refused) {
-    const { status, text } = await answerOf(line, cluster.url);
+    const { status, text } = await answerOf(`${line} -H 'Origin: ${base}'`, cluster.url);
     t.true(status === 403 || status === 415, `${line}: ${text}`);
     const { hint } = JSON.parse(text) as { hint: string };
     const [, shown = ''] = /(curl .*)$/.exec(hint) ?? [];

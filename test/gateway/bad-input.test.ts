@@ -62,10 +62,22 @@ const refused: readonly (readonly [string, Sent, number, string, RegExp])[] = [
   ['null within', { body: '[null]' }, 422, 'wrongShape', /element 0 .* is null/],
   ['an array within', { body: '[{}, {}, []]' }, 422, 'wrongShape', /element 2 .* is an array/],
   ['an array for one', { path: '/put_key', body: '[{}]' }, 422, 'wrongShape', /one object/],
-  ['no content type', { headers: {}, body: '[{}]' }, 415, 'wrongContentType', /missing/],
+  [
+    'no content type from a browser',
+    { headers: { 'sec-fetch-site': 'same-origin' }, body: '[{}]' },
+    415,
+    'wrongContentType',
+    /missing/,
+  ],
   [
     'a form',
-    { headers: { 'content-type': 'application/x-www-form-urlencoded' }, body: '[{}]' },
+    {
+      headers: {
+        'content-type': 'application/x-www-form-urlencoded',
+        'sec-fetch-site': 'same-origin',
+      },
+      body: '[{}]',
+    },
     415,
     'wrongContentType',
     /not JSON/,

@@ -49,7 +49,7 @@ const added: readonly Bad[] = [
   ['a deep payload', text(`{"payload":${deep}}`), '422 wrongShape', /deeper than 100/],
   [
     'a form',
-    text('payload=1', { 'content-type': 'text/plain' }),
+    text('payload=1', { 'content-type': 'text/plain', 'sec-fetch-site': 'same-origin' }),
     '415 wrongContentType',
     /not JSON/,
   ],

@@ -55,9 +55,10 @@ const simpleTypes: readonly Headers[] = [
   { 'content-type': 'application/x-www-form-urlencoded' },
   { 'content-type': 'multipart/form-data; boundary=x' },
 ];
-/** What the browser tells of the page: old ones nothing, if they take it for harmless. */
+/** Headers with which a browser identifies the sending page. */
 const pages: readonly Headers[] = [
-  {},
+  { 'sec-fetch-site': 'same-origin' },
+  { host: 'localhost', origin: 'http://localhost' },
   { origin: evil },
   { origin: 'null' },
   { origin: evil, 'sec-fetch-site': 'cross-site', 'sec-fetch-mode': 'no-cors' },
@@ -145,7 +146,7 @@ test('a name that somebody has pointed at this machine is refused', async t => {
   ]) {
     for (const [method, path] of [
       ['GET', '/v1/kv'],
-      ['GET', '/metrics'],
+      ['POST', '/metrics'],
       ['DELETE', '/v1/members/n0'],
     ] as const) {
       const { status, text } = await send(method, path, { host, origin: `http://${host}` });

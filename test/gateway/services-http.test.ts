@@ -171,7 +171,10 @@ test('what cannot be deployed is refused in one sentence, and changes nothing', 
   }
   const nameless = await app.post('/v1/deployments', { ...shop(), name: undefined });
   t.regex(String(nameless.body['detail']), /the name of the deployment is missing/);
-  const form = { 'content-type': 'application/x-www-form-urlencoded' };
+  const form = {
+    'content-type': 'application/x-www-form-urlencoded',
+    'sec-fetch-site': 'same-origin',
+  };
   t.is((await app.post('/v1/deployments', 'services: {}', form)).status, 415);
   t.deepEqual((await app.get('/v1/deployments')).body['deployments'], []);
   t.deepEqual(app.errors, []);

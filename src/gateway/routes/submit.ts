@@ -4,6 +4,7 @@ import { ownIdMaxBytes } from '../../machines/jobs/job.ts';
 import { addJobs } from '../add-jobs.ts';
 import { jsonBody } from '../bodies.ts';
 import type { GatewayContext } from '../context.ts';
+import { flag } from '../fields.ts';
 import { anyJson, nameUpTo } from '../job-fields.ts';
 import { newJobsOf } from '../new-jobs.ts';
 import { RequestProblem } from '../problem.ts';
@@ -21,14 +22,14 @@ const command = anyJson.refine(value => value !== undefined, { error: 'expected 
 const submit = route({
   method: 'post',
   path: '/submit',
-  headers: z.strictObject({ 'X-No-Forward': z.literal('1').optional() }),
+  headers: z.strictObject({ 'X-No-Forward': flag().optional() }),
   body: jsonBody(z.strictObject({ id, command }), '{"id":1,"command":"SET x 1"}', {
     isLarge: true,
   }),
   isWrite: true,
   ifUnknown: 'Submit it again: under its id it counts once.',
   async answer(ctx, context, { headers, body, bytes, ...sending }) {
-    if (headers['X-No-Forward'] === '1') await demandLeader(context, sending.deadlineMs);
+    if (headers['X-No-Forward'] === true) await demandLeader(context, sending.deadlineMs);
     const job = { queue: submittedQueue, id: String(body.id), payload: body.command };
     const jobs = newJobsOf(
       [job],
