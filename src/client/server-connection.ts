@@ -1,3 +1,4 @@
+import type { EventEmitter } from 'node:events';
 import {
   type ClientDuplexStream,
   type ClientReadableStream,
@@ -6,7 +7,7 @@ import {
   status,
 } from '@grpc/grpc-js';
 import type { Endpoint } from '../addresses.ts';
-import { addressOf, channelOptions } from '../transport/channel-options.ts';
+import { addressOf, channelOptions, streamsMax } from '../transport/channel-options.ts';
 import type { AckEntriesReply__Output as AckReply } from '../transport/generated/gossipraft/AckEntriesReply.ts';
 import type { BackupRange } from '../transport/generated/gossipraft/BackupRange.ts';
 import type { BackupReply__Output as BackupReply } from '../transport/generated/gossipraft/BackupReply.ts';
@@ -34,6 +35,8 @@ type Callback<Reply> = (error: ServiceError | null, reply?: Reply) => void;
 
 /** A server that knew no stream of queries may have been replaced by a newer one. */
 const singlyMs = 60_000;
+/** Work and backup streams per channel. The rest is reserved for reads and writes. */
+const longStreamsMax = streamsMax / 2;
 
 /** The channel to one server, with its calls as promises. A failed call rejects. */
 export class ServerConnection {
@@ -42,6 +45,8 @@ export class ServerConnection {
   readonly #client: ClientToServerClient;
   /** Watches last, and a connection has room for a thousand: nothing else may wait for them. */
   #watches: ClientToServerClient | undefined;
+  /** The channels that carry work and backup streams, starting with the main channel. */
+  readonly #channels: { readonly client: ClientToServerClient; streamCount: number }[];
   readonly #cluster: () => NamedCluster;
   readonly #queries: QueryStream;
   /** Servers before 0.3 take each query by itself; this one does until then. */
@@ -52,6 +57,7 @@ export class ServerConnection {
     this.#address = address;
     this.#cluster = cluster;
     this.#client = this.#connect();
+    this.#channels = [{ client: this.#client, streamCount: 0 }];
     this.#queries = new QueryStream(() => this.#client.queries(), cluster);
   }
 
@@ -89,9 +95,10 @@ export class ServerConnection {
     );
   }
 
-  watch(machine: string, filter: Buffer, after: number): ClientReadableStream<WatchReply> {
+  watch(machine: string, filter: Buffer, after?: number): ClientReadableStream<WatchReply> {
     this.#watches ??= this.#connect();
-    return this.#watches.watch({ ...this.#cluster(), machine, filter, after });
+    const start = after === undefined ? {} : { after };
+    return this.#watches.watch({ ...this.#cluster(), machine, filter, ...start });
   }
 
   describe(
@@ -111,7 +118,9 @@ export class ServerConnection {
 
   /** All of it, at the leader; with a range, only these posted objects. */
   backup(range?: BackupRange): ClientReadableStream<BackupReply> {
-    return this.#client.backup({ ...this.#cluster(), range: range ?? null });
+    return this.#openLongStream(client =>
+      client.backup({ ...this.#cluster(), range: range ?? null }),
+    );
   }
 
   openPuts(): ClientDuplexStream<PutEntriesRequest, PutReply> {
@@ -119,13 +128,27 @@ export class ServerConnection {
   }
 
   openWork(): ClientDuplexStream<WorkRequest, WorkReply> {
-    return this.#client.work();
+    return this.#openLongStream(client => client.work());
   }
 
   close(): void {
     this.#queries.close();
-    this.#client.close();
+    for (const { client } of this.#channels) client.close();
     this.#watches?.close();
+  }
+
+  /** Adds a channel when all are full, because HTTP/2 would queue the stream without an error. */
+  #openLongStream<Stream extends EventEmitter>(
+    open: (client: ClientToServerClient) => Stream,
+  ): Stream {
+    const free = this.#channels.find(({ streamCount }) => streamCount < longStreamsMax);
+    const channel = free ?? { client: this.#connect(), streamCount: 0 };
+    if (free === undefined) this.#channels.push(channel);
+    const stream = open(channel.client);
+    channel.streamCount += 1;
+    return stream.once('status', () => {
+      channel.streamCount -= 1;
+    });
   }
 
   #connect(): ClientToServerClient {

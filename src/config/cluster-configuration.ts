@@ -148,6 +148,8 @@ const limitsShape = z.strictObject(
       .optional(),
     /** Connections to a client server at a time. */
     httpConnectionsMax: positive('connections').default(4096),
+    /** Open streams per gateway. Defaults to 10,000, or to `httpConnectionsMax` if higher. */
+    httpStreamsMax: positive('streams').optional(),
   },
   { error: shapeError },
 );

@@ -4,6 +4,7 @@ import type { LockLine } from '../client/lock-line.ts';
 import type { RestingJobs } from '../client/resting-jobs.ts';
 import type { Workloads } from '../config/cluster-configuration.ts';
 import type { GatewayMetrics } from './metrics.ts';
+import type { StreamLimiter } from './stream-limiter.ts';
 import type { Turnstile } from './turnstile.ts';
 import type { WatchHub } from './watch-hub.ts';
 
@@ -12,6 +13,7 @@ export type GatewayContext = {
   readonly client: ClusterClient;
   readonly metrics: GatewayMetrics;
   readonly watches: WatchHub;
+  readonly streams: StreamLimiter;
   /** Those who wait for locks here. */
   readonly line: LockLine;
   /** Workers that want jobs here. */

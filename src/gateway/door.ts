@@ -6,6 +6,7 @@ import { answerFramingErrors } from './framing-errors.ts';
 import { inOrder, type NewestAnswers } from './pipelining.ts';
 import { problemOf } from './problem.ts';
 import { inShortTurns } from './short-turns.ts';
+import type { StreamLimiter } from './stream-limiter.ts';
 
 export type DoorLimits = {
   /** Connections that are served at a time. */
@@ -32,7 +33,12 @@ const retryAfterSeconds = 1;
 const looksPerTimeout = 10;
 
 /** An HTTP server that no number of connections, and no slow one, can wear down. */
-export function createDoor(handle: RequestListener, limits: DoorLimits = doorLimits): Server {
+export function createDoor(
+  handle: RequestListener,
+  limits: DoorLimits = doorLimits,
+  /** Streams have their own limit and do not count towards `connectionsMax`. */
+  streams: Pick<StreamLimiter, 'count' | 'max'> = { count: 0, max: 0 },
+): Server {
   const turnedAway = new WeakSet<Socket>();
   const server = createServer({
     requireHostHeader: false,
@@ -46,7 +52,7 @@ export function createDoor(handle: RequestListener, limits: DoorLimits = doorLim
     else handle(request, response);
   });
   server.on('request', inOrder(newest, begin));
-  server.maxConnections = limits.connectionsMax + spareConnections;
+  server.maxConnections = limits.connectionsMax + streams.max + spareConnections;
   server.timeout = limits.silenceMs;
   let open = 0;
   server.on('connection', socket => {
@@ -54,7 +60,7 @@ export function createDoor(handle: RequestListener, limits: DoorLimits = doorLim
     socket.once('close', () => {
       open -= 1;
     });
-    if (open <= limits.connectionsMax) return;
+    if (open - streams.count <= limits.connectionsMax) return;
     turnedAway.add(socket);
     const timer = setTimeout(() => socket.destroy(), farewellMs);
     socket.once('close', () => clearTimeout(timer));

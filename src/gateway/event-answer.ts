@@ -6,7 +6,10 @@ import type { WatchSubject } from './shared-watch.ts';
 import { eventText, progressText } from './watch-words.ts';
 
 const retryMs = 1000;
-const pingMs = 10_000;
+/** Well below the idle timeout of common proxies (60 s in nginx). */
+export const pingMs = 10_000;
+/** Without X-Accel-Buffering, nginx holds a response back until its buffer is full. */
+export const streamHeaders = { 'Cache-Control': 'no-store', 'X-Accel-Buffering': 'no' } as const;
 
 type EventStream<Name extends WatchName> = {
   readonly subject: WatchSubject<Name>;
@@ -26,7 +29,7 @@ export async function answerEvents<Name extends WatchName>(
 ): Promise<EventResponse> {
   ctx.respond = false;
   const { res } = ctx;
-  res.writeHead(200, { 'Content-Type': 'text/event-stream', 'Cache-Control': 'no-store' });
+  res.writeHead(200, { 'Content-Type': 'text/event-stream', ...streamHeaders });
   const reader = new EventResponse(res, after);
   // Whoever has hung up while the newest revision was asked for says it no more.
   if (ctx.method === 'HEAD' || res.closed) {
@@ -56,6 +59,7 @@ export async function answerEventsFrom<Name extends WatchName>(
   stream: Omit<EventStream<Name>, 'after'>,
   { seen, deadlineMs }: { readonly seen: number | undefined; readonly deadlineMs: number },
 ): Promise<void> {
+  context.streams.admit(ctx);
   const newest = context.watches.newestRevision(stream.subject.machine, deadlineMs);
   // Who comes back while nobody leads is not sent away for that.
   const looked = newest.catch(() => undefined);

@@ -15,6 +15,7 @@ import { createApp } from './app.ts';
 import { createDoor, doorLimits } from './door.ts';
 import { exposureOf, namesIn } from './known-host.ts';
 import { GatewayMetrics } from './metrics.ts';
+import { StreamLimiter } from './stream-limiter.ts';
 import { Turnstile } from './turnstile.ts';
 import { WatchHub } from './watch-hub.ts';
 
@@ -40,13 +41,15 @@ export type RunningGateway = {
 
 /** Requests that are under way when the gateway stops may finish within this time. */
 const drainMs = 2000;
+const defaultStreamsMax = 10_000;
 
 /** Starts the client server. Throws a StartupError with one sentence when it cannot listen. */
 export async function runGateway(options: GatewayOptions): Promise<RunningGateway> {
   const { configuration, host, port } = options;
   const { limits } = configuration;
   const client = clientOf(configuration, { connectsAtOnce: false });
-  const watches = new WatchHub(client);
+  const streams = new StreamLimiter(resolveStreamsMax(limits));
+  const watches = new WatchHub(client, streams);
   const line = new LockLine(client);
   const claims = new JobClaims(client);
   const turnstile = new Turnstile({
@@ -58,6 +61,7 @@ export async function runGateway(options: GatewayOptions): Promise<RunningGatewa
     client,
     metrics: new GatewayMetrics({ client, watches, line, claims, turnstile }),
     watches,
+    streams,
     line,
     claims,
     resting: new RestingJobs(client),
@@ -70,10 +74,8 @@ export async function runGateway(options: GatewayOptions): Promise<RunningGatewa
     ownServer: options.ownServer,
     onError: options.onError,
   });
-  const server = createDoor(handle, {
-    ...doorLimits,
-    connectionsMax: limits.httpConnectionsMax,
-  });
+  const connectionsMax = limits.httpConnectionsMax;
+  const server = createDoor(handle, { ...doorLimits, connectionsMax }, streams);
   const address = await listen(server, { host, port, backlog: limits.httpConnectionsMax }).catch(
     (error: unknown) => {
       client.close();
@@ -101,6 +103,9 @@ export async function runGateway(options: GatewayOptions): Promise<RunningGatewa
     },
   };
 }
+
+const resolveStreamsMax = (limits: LoadedConfiguration['limits']): number =>
+  limits.httpStreamsMax ?? Math.max(defaultStreamsMax, limits.httpConnectionsMax);
 
 /** As others find it: an address that means all of this machine's tells them nothing. */
 function doorAt({ configuration, host, ownServer }: GatewayOptions, port: number): Door {

@@ -56,6 +56,7 @@ export class SharedWatch<Name extends WatchName> {
   readonly #subject: WatchSubject<Name>;
   readonly #upstream: Upstream;
   readonly #onOver: () => void;
+  readonly #bufferShare: (readerCount: number) => number;
   #kept: WatchMessage[] = [];
   #keptBytes = 0;
   /** What comes behind it is kept. */
@@ -70,6 +71,8 @@ export class SharedWatch<Name extends WatchName> {
     readonly open: OpenWatch<Name>;
     readonly subject: WatchSubject<Name>;
     readonly after: number;
+    /** The fraction of a full replay buffer that this watch may use. Defaults to 1. */
+    readonly bufferShare?: (readerCount: number) => number;
     /** Nobody reads any more, or the cluster has ended it. */
     readonly onOver: () => void;
   }) {
@@ -79,6 +82,7 @@ export class SharedWatch<Name extends WatchName> {
     this.#floor = after;
     this.#through = after;
     this.#onOver = onOver;
+    this.#bufferShare = options.bufferShare ?? (() => 1);
     this.#upstream = open({
       machine: subject.machine,
       filter: subject.filter,
@@ -134,10 +138,12 @@ export class SharedWatch<Name extends WatchName> {
 
   /** The newest message stays, however large it is: all readers are still to get it. */
   #forgetOldest(): void {
+    const share = Math.min(1, this.#bufferShare(this.#readers.size + this.#catchUps.size));
     let count = 0;
     for (const { through, bytes } of this.#kept.slice(0, -1)) {
       const isFine =
-        this.#keptBytes <= keptMaxBytes && this.#kept.length - count <= keptMaxMessages;
+        this.#keptBytes <= share * keptMaxBytes &&
+        this.#kept.length - count <= share * keptMaxMessages;
       if (isFine) break;
       count += 1;
       this.#keptBytes -= bytes.length;

@@ -3,8 +3,11 @@ import type { ReadDemand } from '../client/query.ts';
 import { keyRange } from '../machines/keys/key-range.ts';
 import type { WatchName } from '../machines/machines.ts';
 import { SharedWatch, type WatchReader, type WatchSubject } from './shared-watch.ts';
+import type { StreamLimiter } from './stream-limiter.ts';
 
 const askTimeoutMs = 1000;
+/** All watches together retain as many recent events as this number of full replay buffers. */
+const replayBuffersMax = 16;
 
 /** Whatever it watches. */
 type AnyWatch = Pick<SharedWatch<WatchName>, 'join' | 'leave' | 'upstreamCount'>;
@@ -12,10 +15,12 @@ type AnyWatch = Pick<SharedWatch<WatchName>, 'join' | 'leave' | 'upstreamCount'>
 /** All watches of this client server: one of the cluster for whatever several watch alike. */
 export class WatchHub {
   readonly #client: ClusterClient;
+  readonly #streams: StreamLimiter;
   /** By what they tell. */
   readonly #watches = new Map<string, AnyWatch>();
 
-  constructor(client: ClusterClient) {
+  constructor(client: ClusterClient, streams: StreamLimiter) {
+    this.#streams = streams;
     this.#client = client;
   }
 
@@ -54,6 +59,7 @@ export class WatchHub {
       open: options => this.#client.watch(options),
       subject,
       after,
+      bufferShare: readers => (replayBuffersMax * readers) / Math.max(1, this.#streams.count),
       onOver: () => {
         if (this.#watches.get(name) === watch) this.#watches.delete(name);
       },

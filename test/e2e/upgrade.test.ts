@@ -27,6 +27,10 @@ test.serial('old directories are upgraded when all servers are new', async t => 
   // The client server tries a server that was down again after up to a second.
   await cluster.reaches('GREEN');
   await holdsAll(t, cluster, facts);
+  const beforeUpgrade = await cluster.get('/v1/kv/greeting?revision=1');
+  t.like(beforeUpgrade, { status: 410, body: { code: 'forgotten' } });
+  const metrics = await cluster.send('GET', '/metrics');
+  t.regex(metrics.body, /^gossip_raft_server_messages_total\{[^}]*kind="/m);
   await takesLockAndPosts(t, cluster, facts);
   for (const id of cluster.ids) await until(`${id} has a snapshot`, () => hasNew(cluster, id));
 

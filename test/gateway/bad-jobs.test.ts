@@ -10,7 +10,10 @@ const year = 366 * 24 * 60 * 60 * 1000;
 const long = 'x'.repeat(10_000);
 const json = { 'content-type': 'application/json' };
 const lines = { 'content-type': 'application/x-ndjson' };
-const text = (body: string | Uint8Array, headers = json): Partial<Asked> => ({ body, headers });
+const text = (
+  body: string | Uint8Array,
+  headers: Record<string, string> = json,
+): Partial<Asked> => ({ body, headers });
 const job = (fields: object): Partial<Asked> => ({ body: { payload: 1, ...fields } });
 const post = (path: string, body: object): Partial<Asked> => ({ path: `/v1/jobs/${path}`, body });
 const claim = (fields: object) => post('claim', { worker: 'w', ...fields });

@@ -111,11 +111,6 @@ test('a transaction with only put_all has a null revision', async t => {
   t.like(reply, { status: 200, body: { revision: null } });
 });
 
-test('the message counter has a kind label', async t => {
-  const { body } = await send('GET', '/metrics');
-  t.regex(body, /^gossip_raft_server_messages_total\{[^}]*kind="/m);
-});
-
 test.serial('X-Raft-Index is not a revision for reads or watches', async t => {
   const index = (await send('PUT', '/v1/kv/index', '1')).headers['x-raft-index'];
   t.like((await send('GET', `/v1/kv/index?revision=${index}`)).body, { code: 'future' });

@@ -7,6 +7,7 @@ const page = 'client/journal-page.ts';
 const member = 'client/member-view.ts';
 const claims = 'client/job-claims.ts';
 const health = 'client/health.ts';
+const feed = 'client/watch-feed.ts';
 const words = 'gateway/watch-words.ts';
 const idempotency = 'gateway/idempotency.ts';
 
@@ -135,5 +136,17 @@ export const gatewayMutants: readonly Mutant[] = [
   gatewayMutant(
     'a job on its way to a client server that stops is left to its lease',
     inFile(claims, 'this.#abandoned.size + this.#unansweredCount', 'this.#unansweredCount'),
+  ),
+  gatewayMutant(
+    'watch feed: a subscriber joins across a gap',
+    inFile(feed, 'this.#bufferedAfter <= through', 'this.#bufferedAfter <= through + 1'),
+  ),
+  gatewayMutant(
+    'watch feed: dropped changes still count as buffered',
+    inFile(feed, 'this.#bufferedAfter = this.#routing.revision(change);', ''),
+  ),
+  gatewayMutant(
+    'watch feed: the last revision is delivered twice',
+    inFile(feed, '(change) > subscriber.through', '(change) >= subscriber.through'),
   ),
 ];

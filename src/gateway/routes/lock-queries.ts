@@ -72,6 +72,7 @@ const watch = route({
     'Last-Event-ID': wholeNumber({ min: 0, max: Number.MAX_SAFE_INTEGER }).optional(),
   }),
   async answer(ctx, context, { params: { name: lock }, headers, deadlineMs }) {
+    context.streams.admit(ctx);
     // What happens between the two questions is told twice rather than never.
     const newest = await context.watches.newestRevision('keys', deadlineMs);
     const asked = { lock, limit: 1 };

@@ -1,7 +1,9 @@
 import { z } from 'zod';
 import { readLogs } from '../../client/service-logs.ts';
 import { deploymentName, instanceName, serviceName } from '../deployment-fields.ts';
+import { pingMs, streamHeaders } from '../event-answer.ts';
 import { flag, wholeNumber } from '../fields.ts';
+import { toLogEvents } from '../log-events.ts';
 import { RequestProblem } from '../problem.ts';
 import { type Route, route } from '../route.ts';
 
@@ -17,8 +19,13 @@ export const serviceLogRoutes: readonly Route[] = [
       tail: wholeNumber({ min: 0, max: 10_000 }).default(100),
       follow: flag().default(false),
     }),
-    async answer(ctx, { client }, { params: { name }, query }) {
+    async answer(ctx, { client, streams }, { params: { name }, query }) {
       const { follow, ...choice } = query;
+      if (follow) {
+        streams.admit(ctx);
+        // A service may log nothing for hours. TCP keep-alive detects a dead client instead.
+        ctx.req.socket.setTimeout(0).setKeepAlive(true, pingMs);
+      }
       const wanted = { deployment: name, ...choice, follows: follow };
       const { text, count, silent } = await readLogs(client, wanted);
       const missing = silent.join(', ');
@@ -32,9 +39,10 @@ export const serviceLogRoutes: readonly Route[] = [
         );
       }
       if (missing !== '') ctx.set('X-Raft-Missing', missing);
-      ctx.type = 'text/plain; charset=utf-8';
-      ctx.set('Cache-Control', 'no-store');
-      ctx.body = text;
+      const wantsEvents = ctx.get('Accept').includes('text/event-stream');
+      ctx.type = wantsEvents ? 'text/event-stream' : 'text/plain; charset=utf-8';
+      ctx.set(streamHeaders);
+      ctx.body = wantsEvents ? toLogEvents(text) : text;
       // Whoever follows sees at once that it works, also while nothing is written.
       ctx.flushHeaders();
     },

@@ -83,6 +83,8 @@ function follow<Name extends WatchName>(
   // Empty, and at once: the watcher knows from where on it is told.
   watching.ping();
   advance();
+  // Report at once that the watch has caught up, even if no change matched its filter.
+  watching.ping();
 }
 
 const sizeOf = (changes: readonly Uint8Array[]): number =>

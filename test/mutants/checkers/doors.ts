@@ -1,5 +1,6 @@
 import { flightCases } from '../../client/flight-cases.ts';
 import { jobClaimsCases } from '../../client/job-claims-cases.ts';
+import { watchMultiplexerCases } from '../../client/watch-multiplexer-cases.ts';
 import { brokenCase } from '../../fixtures/cases.ts';
 import { checkGateway } from '../../gateway/gateway-checks.ts';
 import type { Checker } from '../checkers.ts';
@@ -11,4 +12,5 @@ export const checkers: readonly Checker[] = [
   { name: 'decisions of the client server', focus: 'gateway', run: checkGateway },
   { name: 'two messages under way', focus: 'gateway', run: () => brokenCase(flightCases) },
   { name: 'jobs on their way', focus: 'gateway', run: () => brokenCase(jobClaimsCases) },
+  { name: 'watch multiplexing', focus: 'gateway', run: () => brokenCase(watchMultiplexerCases) },
 ];

@@ -1,0 +1,75 @@
+import { spawn } from 'node:child_process';
+import { once } from 'node:events';
+import { writeFileSync } from 'node:fs';
+import { get } from 'node:http';
+import { join } from 'node:path';
+import type { ExecutionContext } from 'ava';
+import { Fleet, unitOf } from '../fixtures/fleet.ts';
+import { freePorts } from '../fixtures/free-ports.ts';
+import { missingProgram, testUnless } from '../fixtures/prerequisites.ts';
+import type { TestCluster } from '../fixtures/test-cluster.ts';
+import { until } from '../fixtures/until.ts';
+
+const test = testUnless(missingProgram('nginx'));
+
+/** Starts nginx with `proxy_pass` and default proxy settings. Returns its URL. */
+async function startNginx(t: ExecutionContext, { folder, url }: TestCluster): Promise<string> {
+  const [port] = await freePorts(1);
+  const modules = ['client_body', 'proxy', 'fastcgi', 'uwsgi', 'scgi'];
+  writeFileSync(
+    join(folder, 'nginx.conf'),
+    `daemon off; master_process off; pid nginx.pid; events {}
+    http {
+      access_log off; ${modules.map(name => `${name}_temp_path ${name};`).join(' ')}
+      server { listen 127.0.0.1:${port}; location / { proxy_pass ${url}; } }
+    }`,
+  );
+  const nginx = spawn('nginx', ['-e', 'stderr', '-p', folder, '-c', 'nginx.conf'], {
+    stdio: 'ignore',
+  });
+  const exited = once(nginx, 'exit');
+  t.teardown(async () => {
+    nginx.kill('SIGKILL');
+    await exited;
+  });
+  const proxy = `http://127.0.0.1:${port}`;
+  await until('nginx listens', () => fetch(`${proxy}/livez`).catch(() => undefined));
+  return proxy;
+}
+
+/** Opens a stream. Returns a function that waits until it contains a string. */
+async function openStream(t: ExecutionContext, url: string, accept = 'text/event-stream') {
+  let text = '';
+  const request = get(url, { headers: { accept } }).on('error', () => undefined);
+  t.teardown(() => void request.destroy());
+  const [response] = await once(request, 'response', { signal: AbortSignal.timeout(30_000) });
+  t.is(response.statusCode, 200, url);
+  response.on('data', (chunk: Buffer) => {
+    text += chunk;
+  });
+  return (part: string) => until(`${JSON.stringify(part)} from ${url}`, () => text.includes(part));
+}
+
+test('all streams deliver events and keep-alives through a default nginx proxy', async t => {
+  const fleet = await Fleet.start(t);
+  const api = `${await startNginx(t, fleet.cluster)}/v1`;
+  await fleet.deploy('shop', unitOf('web'));
+  const [instance] = await fleet.areWell(1);
+  const keys = await openStream(t, `${api}/watch?key=a`);
+  const locks = await openStream(t, `${api}/locks/l/watch`);
+  const jobs = await openStream(t, `${api}/jobs/events`);
+  const logs = await openStream(t, `${api}/deployments/shop/logs?follow=1`);
+  const plainLogs = await openStream(t, `${api}/deployments/shop/logs?follow=1`, '*/*');
+
+  await fetch(`${api}/kv/a`, { method: 'PUT', body: '1' });
+  await keys('event:put');
+  await fetch(`${api}/locks/l/acquire`, { method: 'POST', body: '{"holder":"me","ttl":60}' });
+  await locks('event:held');
+  await fetch(`${api}/jobs`, { method: 'POST', body: '{"id":"mine","payload":1}' });
+  await jobs('"id":"mine"');
+  await fetch(`http://${instance?.addresses[0]?.address}/page`);
+  await logs('event:log\ndata:{"line":"served /page"}');
+  await plainLogs('served /page\n');
+  // These comments keep an idle stream within nginx's 60 s read timeout.
+  for (const waitFor of [keys, locks, jobs, logs]) await waitFor('\n:\n\n');
+});
