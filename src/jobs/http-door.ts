@@ -163,17 +163,16 @@ export class HttpDoor implements JobDoor {
         // A rejected retry does not prove that an earlier attempt had no effect.
         if (error.outcome === 'unknown') unknownOutcome = error;
         endsAtMs = Math.min(endsAtMs, performance.now() + this.#patienceMs);
-        if (!this.#canRetry(error, endsAtMs)) throw unknownOutcome ?? error;
-        await wait(retryMs);
+        if (!(await this.#waitForRetry(error, endsAtMs))) throw unknownOutcome ?? error;
       }
     }
   }
 
-  /** A retry needs time for the pause and for the request. */
-  #canRetry({ code }: ClusterError, endsAtMs: number): boolean {
-    return (
-      passing.has(code) && !this.#signal?.aborted && performance.now() + 2 * retryMs < endsAtMs
-    );
+  /** Resolves with false if the error is final or too little time is left for another request. */
+  async #waitForRetry({ code }: ClusterError, endsAtMs: number): Promise<boolean> {
+    if (!passing.has(code) || performance.now() + 2 * retryMs >= endsAtMs) return false;
+    await wait(retryMs);
+    return !this.#signal?.aborted && performance.now() < endsAtMs;
   }
 
   async #once(
