@@ -2,6 +2,7 @@ import { aimedAt, inFile, type Mutant, mutant } from './mutant.ts';
 
 /** Of the machine: no seeds, but its model. */
 const jobMutant = aimedAt('jobs');
+const sdkMutant = aimedAt('gateway');
 
 const life = 'machines/jobs/life.ts';
 const working = 'machines/jobs/working.ts';
@@ -205,5 +206,17 @@ export const jobMutants: readonly Mutant[] = [
   mutant(
     'a schedule whose queue is full is proposed again and again',
     inFile('host/scheduler.ts', '    this.#tried.add(scheduled);\n', ''),
+  ),
+  sdkMutant(
+    'jobs SDK: close releases a started at-most-once job',
+    inFile('jobs/worker.ts', 'maxAttempts === 1', 'maxAttempts === 0'),
+  ),
+  sdkMutant(
+    'jobs SDK: a rejected retry hides an unknown outcome',
+    inFile('jobs/http-door.ts', 'unknownOutcome ?? error', 'error'),
+  ),
+  sdkMutant(
+    'jobs SDK: leases are not renewed without the thread',
+    inFile('jobs/heartbeats.ts', 'else this.#fallback.hear(word);', ''),
   ),
 ];

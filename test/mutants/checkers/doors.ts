@@ -3,6 +3,7 @@ import { jobClaimsCases } from '../../client/job-claims-cases.ts';
 import { watchMultiplexerCases } from '../../client/watch-multiplexer-cases.ts';
 import { brokenCase } from '../../fixtures/cases.ts';
 import { checkGateway } from '../../gateway/gateway-checks.ts';
+import { workerSafetyCases } from '../../jobs/worker-safety-cases.ts';
 import type { Checker } from '../checkers.ts';
 import { checkHands } from '../hand-checks.ts';
 
@@ -13,4 +14,5 @@ export const checkers: readonly Checker[] = [
   { name: 'two messages under way', focus: 'gateway', run: () => brokenCase(flightCases) },
   { name: 'jobs on their way', focus: 'gateway', run: () => brokenCase(jobClaimsCases) },
   { name: 'watch multiplexing', focus: 'gateway', run: () => brokenCase(watchMultiplexerCases) },
+  { name: 'worker safety', focus: 'gateway', run: () => brokenCase(workerSafetyCases) },
 ];
