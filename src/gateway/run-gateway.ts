@@ -1,14 +1,22 @@
 import type { Server } from 'node:http';
 import type { AddressInfo } from 'node:net';
 import { hostname } from 'node:os';
+import { z } from 'zod';
 import { addressText } from '../addresses.ts';
-import { clientOf, serversOf } from '../client/client-of.ts';
-import type { ClusterClient } from '../client/cluster-client.ts';
+import { checkedClientOf, serversOf } from '../client/client-of.ts';
+import { type ClusterClient, uncheckedClient } from '../client/cluster-client.ts';
 import { JobClaims } from '../client/job-claims.ts';
 import { LockLine } from '../client/lock-line.ts';
 import { RestingJobs } from '../client/resting-jobs.ts';
+import { loadedConfigurationSchema } from '../config/configuration-argument.ts';
 import type { LoadedConfiguration } from '../config/load-configuration.ts';
 import { watchConfiguration } from '../config/watch-configuration.ts';
+import {
+  assertArgument,
+  functionSchema,
+  optionsSchema,
+  stringSchema,
+} from '../errors/arguments.ts';
 import { StartupError } from '../errors/startup-error.ts';
 import type { Door } from '../transport/generated/gossipraft/Door.ts';
 import { createApp } from './app.ts';
@@ -33,6 +41,20 @@ export type GatewayOptions = {
   readonly onError: (request: string, error: Error) => void;
 };
 
+const gatewayOptionsSchema = optionsSchema({
+  configuration: loadedConfigurationSchema,
+  host: stringSchema,
+  // Node.js also accepts a numeric string, such as `process.env.PORT`.
+  port: z.custom(
+    port => /^\d+$/.test(String(port)) && Number(port) <= 65_535,
+    'expected a port from 0 to 65535',
+  ),
+  allowedHosts: z.array(stringSchema).optional(),
+  ownServer: stringSchema.optional(),
+  onWarning: functionSchema.optional(),
+  onError: functionSchema,
+} satisfies Record<keyof GatewayOptions, z.ZodType>);
+
 export type RunningGateway = {
   readonly port: number;
   readonly client: ClusterClient;
@@ -45,9 +67,11 @@ const defaultStreamsMax = 10_000;
 
 /** Starts the client server. Throws a StartupError with one sentence when it cannot listen. */
 export async function runGateway(options: GatewayOptions): Promise<RunningGateway> {
+  assertArgument('runGateway', 'options', gatewayOptionsSchema, options);
   const { configuration, host, port } = options;
   const { limits } = configuration;
-  const client = clientOf(configuration, { connectsAtOnce: false });
+  const publicClient = checkedClientOf(configuration, { connectsAtOnce: false });
+  const client = uncheckedClient(publicClient);
   const streams = new StreamLimiter(resolveStreamsMax(limits));
   const watches = new WatchHub(client, streams);
   const line = new LockLine(client);
@@ -76,12 +100,10 @@ export async function runGateway(options: GatewayOptions): Promise<RunningGatewa
   });
   const connectionsMax = limits.httpConnectionsMax;
   const server = createDoor(handle, { ...doorLimits, connectionsMax }, streams);
-  const address = await listen(server, { host, port, backlog: limits.httpConnectionsMax }).catch(
-    (error: unknown) => {
-      client.close();
-      throw error;
-    },
-  );
+  const address = await listen(server, { host, port, backlog: connectionsMax }).catch(error => {
+    client.close();
+    throw error;
+  });
   client.openedDoor(doorAt(options, address.port));
   const exposure = exposureOf(host);
   if (exposure !== undefined) options.onWarning?.(exposure);
@@ -92,7 +114,7 @@ export async function runGateway(options: GatewayOptions): Promise<RunningGatewa
   });
   return {
     port: address.port,
-    client,
+    client: publicClient,
     stop: async () => {
       unwatch();
       // Workers that wait ask another client server at once.

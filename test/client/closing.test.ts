@@ -77,12 +77,12 @@ test('a client that only reads opens no session', async t => {
 /** Whatever is thrown in a timer of the client ends this process, and the tests with it. */
 const retriesEndMs = 500;
 
-const everyKey = keyRange({ limit: 1 });
+const { start, end } = keyRange({ limit: 1 });
 
 test('whoever asks while the client closes, or after it, is told so, and nothing goes on', async t => {
   const [port = 0] = await freePorts(1);
   const client = clientAt(port, false);
-  const filter = { ...everyKey, puts: true, deletes: true, withPrevious: false };
+  const filter = { start, end, puts: true, deletes: true, withPrevious: false };
   const hear = { onChanges: () => t.fail(), onEnd: () => t.fail() };
   const watch = () => client.watch({ machine: 'keys', filter, after: 0, ...hear });
   watch();

@@ -1,0 +1,97 @@
+import test from 'ava';
+import { codecSchema } from '../../src/client/codec-schema.ts';
+import * as sdk from '../../src/client/index.ts';
+import * as embedded from '../../src/index.ts';
+import { filterCodec, queryCodec, queryNames, watchNames } from '../../src/machines/query.ts';
+import { freePorts } from '../fixtures/free-ports.ts';
+import { keySelectorCases } from './key-selector-cases.ts';
+
+const [port = 0] = await freePorts(1);
+const nodes = { n0: { host: '127.0.0.1', port } };
+const client = new sdk.ClusterClient({
+  clusterName: 'test',
+  servers: [{ id: 'n0', ...nodes.n0 }],
+  pendingMaxBytes: 1000,
+  stallMs: 1000,
+  connectsAtOnce: false,
+});
+test.after.always(() => client.close());
+
+const options = { timeoutMs: 100 };
+const keys = new sdk.TextKeys(client, options);
+const lease = { consistency: 'lease' };
+const put = { op: 'keys.put', key: 'k', value: 'v', type: 'text/plain' };
+const only = (operation: unknown) => ({ compare: [], success: [operation], failure: [] });
+const watch = { machine: 'jobs', filter: {}, after: 0, onChanges: String, onEnd: String };
+const invalid = { instanceOf: sdk.InvalidArgumentError, code: 'invalidArgument' };
+
+/** Calls a method as JavaScript would, without type checks. */
+const call = async (target: object, method: string, values: readonly unknown[]) =>
+  await Reflect.apply(Reflect.get(target, method), target, values);
+
+const mistakes: readonly (readonly [object, string, readonly unknown[], string])[] = [
+  [keys, 'deleteRange', ['cache/'], 'range is "cache/", expected an object { prefix'],
+  [keys, 'deleteRange', [{ prefx: 'a' }], 'did you mean "prefix"?'],
+  [keys, 'set', ['k', 'v', { ttl: 5 }], 'did you mean "ttlMs"?'],
+  [keys, 'set', ['k', 'v', 5000], 'options is 5000'],
+  [keys, 'set', ['k', { a: 1 }], 'value is an object'],
+  [keys, 'get', ['k', { rev: 1 }], 'did you mean "revision"?'],
+  [keys, 'add', ['k', 1n], 'by is a BigInt'],
+  [keys, 'compact', [Number.NaN], 'revision is NaN'],
+  [keys, 'list', [], 'prefix is missing'],
+  [keys, 'read', [{ prefix: undefined }], '"prefix" is undefined'],
+  [keys, 'read', [{ limit: 0 }], 'options.limit is 0'],
+  [client, 'transact', [only(put), { timeout: 5 }], 'did you mean "timeoutMs"?'],
+  [client, 'transact', [{ ...only(put), compares: [] }, options], 'did you mean "compare"?'],
+  [client, 'transact', [only({ ...put, ttl: 5 }), options], 'success.0 has an unknown option'],
+  [client, 'transact', [only({ ...put, op: 'put' }), options], 'did you mean "keys.put"?'],
+  [client, 'transact', [only({ ...put, value: '日本' }), options], 'utf8BytesOf'],
+  [client, 'transact', [only({ ...put, wantsPrevious: 'no' }), options], 'true or false'],
+  [client, 'transact', [only({ op: 'keys.delete', start: 'a' }), options], 'end is missing'],
+  [client, 'transact', [only({ op: 'keys.delete', start: [], end: [] }), options], 'an array'],
+  [client, 'transact', [only(null), options], 'success.0 is null'],
+  [client, 'query', ['keys.rnage', {}, lease, 100], 'did you mean "keys.range"?'],
+  [client, 'query', ['jobs.queues', { qeue: 'a' }, lease, 100], 'did you mean "queue"?'],
+  [client, 'query', ['jobs.queues', {}, { consistency: 'strong' }, 100], 'lease, quorum'],
+  [client, 'query', ['jobs.queues', {}, lease], 'timeoutMs is missing'],
+  [client, 'watch', [{ ...watch, filter: { queues: 'a' } }], 'did you mean "queue"?'],
+  [client, 'changeMembers', [[{ type: 'add', id: 'n1' }], 100], 'changes.0.type is "add"'],
+  [sdk, 'connect', [{ confg: 'a.json' }], 'did you mean "config"?'],
+  [sdk, 'keyRange', [{ prefix: 'a', limit: 1 }], 'endOfPrefix'],
+  [sdk, 'endOfPrefix', [[]], 'expected a ByteString'],
+  [embedded, 'loadConfiguration', [], 'path is missing'],
+  [embedded, 'runServer', [{ nodeID: 'n0' }], 'did you mean "nodeId"?'],
+  [embedded, 'runGateway', [{ configuration: { nodes } }], 'loadConfiguration(file)'],
+];
+
+for (const [target, method, values, expected] of mistakes) {
+  test(`${method} rejects a mistake with: ${expected}`, async t => {
+    const error = await t.throwsAsync(call(target, method, values), invalid);
+    t.true(error.message.includes(expected), error.message);
+  });
+}
+
+for (const { title, play } of keySelectorCases)
+  test(title, t => t.notThrowsAsync(async () => play()));
+
+test('every public method that takes arguments checks them', async t => {
+  for (const target of [client, keys]) {
+    const members = Object.getOwnPropertyDescriptors(Object.getPrototypeOf(target));
+    for (const [name, { value }] of Object.entries(members)) {
+      if (typeof value !== 'function' || value.length === 0) continue;
+      if (name === 'constructor') t.throws(() => new value(null), invalid);
+      else await t.throwsAsync(call(target, name, [null]), invalid, name);
+    }
+  }
+});
+
+test('every query and watch filter has a schema that rejects unknown fields', t => {
+  for (const codec of [...queryNames.map(queryCodec), ...watchNames.map(filterCodec)]) {
+    const { error } = codecSchema(codec).safeParse({ misspelled: 1 });
+    t.true(error?.issues.some(({ code }) => code === 'unrecognized_keys'));
+  }
+});
+
+test('transact accepts an operation that omits flags and optional fields', async t => {
+  await t.throwsAsync(call(client, 'transact', [only(put), options]), { code: 'noLeader' });
+});
