@@ -149,4 +149,12 @@ export const gatewayMutants: readonly Mutant[] = [
     'watch feed: the last revision is delivered twice',
     inFile(feed, '(change) > subscriber.through', '(change) >= subscriber.through'),
   ),
+  gatewayMutant(
+    'deleteRange does not validate its selector',
+    inFile('client/text-keys.ts', 'keyChecks.deleteRange(range);', ''),
+  ),
+  gatewayMutant(
+    'deleteRange takes an empty prefix for all keys',
+    inFile('client/key-arguments.ts', 'if (prefix ||', 'if (prefix !== undefined ||'),
+  ),
 ];

@@ -1,5 +1,6 @@
 import { flightCases } from '../../client/flight-cases.ts';
 import { jobClaimsCases } from '../../client/job-claims-cases.ts';
+import { keySelectorCases } from '../../client/key-selector-cases.ts';
 import { watchMultiplexerCases } from '../../client/watch-multiplexer-cases.ts';
 import { brokenCase } from '../../fixtures/cases.ts';
 import { checkGateway } from '../../gateway/gateway-checks.ts';
@@ -15,4 +16,5 @@ export const checkers: readonly Checker[] = [
   { name: 'jobs on their way', focus: 'gateway', run: () => brokenCase(jobClaimsCases) },
   { name: 'watch multiplexing', focus: 'gateway', run: () => brokenCase(watchMultiplexerCases) },
   { name: 'worker safety', focus: 'gateway', run: () => brokenCase(workerSafetyCases) },
+  { name: 'key selectors', focus: 'gateway', run: () => brokenCase(keySelectorCases) },
 ];
