@@ -1,5 +1,4 @@
 import type { ClientToServerHandlers } from '../transport/generated/gossipraft/ClientToServer.ts';
-import type { Refused } from '../transport/generated/gossipraft/Refused.ts';
 import type { GrpcService } from '../transport/grpc-server.ts';
 import { ClientToServer } from '../transport/proto-definitions.ts';
 import { createLegacyRejecter, isLegacyRequest, removedRpcService } from './legacy-clients.ts';
@@ -8,7 +7,7 @@ import { ackEntries } from './rpc/ack-entries.ts';
 import { backup } from './rpc/backup.ts';
 import { changeMembers } from './rpc/change-members.ts';
 import { describeServer } from './rpc/describe-server.ts';
-import { type Addressed, conversing, type Guard, streaming, unary } from './rpc/handlers.ts';
+import { conversing, type Guard, streaming, unary } from './rpc/handlers.ts';
 import { openSession } from './rpc/open-session.ts';
 import { putEntries } from './rpc/put-entries.ts';
 import { queries } from './rpc/queries.ts';
@@ -18,15 +17,13 @@ import { watch } from './rpc/watch.ts';
 import { work } from './rpc/work.ts';
 import type { ServerContext } from './server-context.ts';
 
-type VersionCheck = (request: Addressed) => Refused | undefined;
-
 /** The client API, together with the rejection of 0.1 clients. */
 export function createClientServices(
   context: ServerContext,
   warn: (message: string) => void,
 ): GrpcService[] {
   const reject = createLegacyRejecter(warn);
-  const checkVersion: VersionCheck = request =>
+  const checkVersion: Guard['check'] = request =>
     isLegacyRequest(context.cluster(), request) ? reject() : undefined;
   const implementation = clientService(context, checkVersion);
   return [{ definition: ClientToServer.service, implementation }, removedRpcService(reject)];
@@ -38,7 +35,7 @@ export function createClientServices(
  */
 export function clientService(
   context: ServerContext,
-  checkVersion?: VersionCheck,
+  checkVersion?: Guard['check'],
 ): ClientToServerHandlers {
   const guard: Guard = {
     check: request => checkVersion?.(request) ?? wrongCluster(context.cluster(), request),
