@@ -200,11 +200,15 @@ class Scanner {
   }
 }
 
+/** 1 for each byte that stands for itself in a string. */
+const plainAscii = Uint8Array.from({ length: 256 }, (_, byte) =>
+  Number(byte >= 0x20 && byte < 0x80 && byte !== quote && byte !== backslash),
+);
+
 function skipPlainAscii(bytes: Uint8Array, start: number): number {
   const { length } = bytes;
-  for (let offset = start; offset < length; offset += 1) {
-    const byte = bytes[offset] ?? 0;
-    if (byte < 0x20 || byte >= 0x80 || byte === quote || byte === backslash) return offset;
-  }
-  return length;
+  const table = plainAscii;
+  let offset = start;
+  while (offset < length && table[bytes[offset] ?? 0] === 1) offset += 1;
+  return offset;
 }

@@ -138,7 +138,7 @@ testUnless(missingRelease('0.1.0'))('a migrated key of 1,025 bytes stays usable'
   });
   const key = `\u0001${oldKey}`;
   const { body } = await cluster.get<{ cursor: string }>('/v1/kv?limit=1');
-  t.like((await cluster.get(`/v1/kv?limit=1&cursor=${body.cursor}`)).body, { items: [{ key }] });
+  t.like((await cluster.get(`/v1/kv?limit=1&cursor=${body.cursor}`)).body, { keys: [{ key }] });
   t.is((await cluster.send('GET', pathOf(key))).body, '1');
   const keys = new TextKeys(connectTo(t, cluster), options);
   t.is(await keys.get(key), '1');

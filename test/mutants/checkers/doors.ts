@@ -5,12 +5,20 @@ import { watchMultiplexerCases } from '../../client/watch-multiplexer-cases.ts';
 import { brokenCase } from '../../fixtures/cases.ts';
 import { checkGateway } from '../../gateway/gateway-checks.ts';
 import { workerSafetyCases } from '../../jobs/worker-safety-cases.ts';
+import { isolationCases } from '../../server/isolation-cases.ts';
+import { storedDataCases } from '../../server/stored-data-cases.ts';
+import { validationCases } from '../../server/validation-cases.ts';
 import type { Checker } from '../checkers.ts';
 import { checkHands } from '../hand-checks.ts';
 
 /** What people type, post and read. */
 export const checkers: readonly Checker[] = [
   { name: 'files for people', focus: 'hands', run: checkHands },
+  {
+    name: 'bad requests',
+    focus: 'gateway',
+    run: () => brokenCase([...validationCases, ...isolationCases, ...storedDataCases]),
+  },
   { name: 'decisions of the client server', focus: 'gateway', run: checkGateway },
   { name: 'two messages under way', focus: 'gateway', run: () => brokenCase(flightCases) },
   { name: 'jobs on their way', focus: 'gateway', run: () => brokenCase(jobClaimsCases) },
