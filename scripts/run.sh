@@ -53,19 +53,17 @@ start() { # NAME PORT
   fi
 }
 
-is_ready='fetch(process.argv[1]).then(({ ok }) => process.exit(ok ? 0 : 1), () => process.exit(1))'
+# Polls a URL for up to 60 s, in one process so that it does not slow down the starting servers.
+poll='setTimeout(() => process.exit(1), 60_000);
+const retry = () => setTimeout(poll, 100);
+const poll = () => fetch(process.argv[1]).then(({ ok }) => (ok ? process.exit(0) : retry()), retry);
+poll();'
 await() { # NAME PORT PATH
-  tries=0
-  until node -e "$is_ready" "http://127.0.0.1:$2/$3"; do
-    tries=$((tries + 1))
-    if [ "$tries" -ge 100 ]; then
-      echo "run.sh: $1 is not ready; its last words:" >&2
-      if [ "$kind" = processes ]; then tail -n 2 "$run/$1.out" >&2
-      else "$engine" logs --tail 2 "$image-$1" >&2; fi
-      exit 1
-    fi
-    sleep 0.2
-  done
+  node -e "$poll" "http://127.0.0.1:$2/$3" && return
+  echo "run.sh: $1 is not ready; its last words:" >&2
+  if [ "$kind" = processes ]; then tail -n 2 "$run/$1.out" >&2
+  else "$engine" logs --tail 2 "$image-$1" >&2; fi
+  exit 1
 }
 
 place=0
