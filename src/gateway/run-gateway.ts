@@ -2,7 +2,7 @@ import type { Server } from 'node:http';
 import type { AddressInfo } from 'node:net';
 import { hostname } from 'node:os';
 import { z } from 'zod';
-import { addressText } from '../addresses.ts';
+import { formatAddress, formatUrl, isWildcard, parseHost } from '../addresses.ts';
 import { checkedClientOf, serversOf } from '../client/client-of.ts';
 import { type ClusterClient, uncheckedClient } from '../client/cluster-client.ts';
 import { JobClaims } from '../client/job-claims.ts';
@@ -21,7 +21,7 @@ import { StartupError } from '../errors/startup-error.ts';
 import type { Door } from '../transport/generated/gossipraft/Door.ts';
 import { createApp } from './app.ts';
 import { createDoor, doorLimits } from './door.ts';
-import { exposureOf, namesIn } from './known-host.ts';
+import { exposureOf, namesIn, parseAllowedHost } from './known-host.ts';
 import { GatewayMetrics } from './metrics.ts';
 import { StreamLimiter } from './stream-limiter.ts';
 import { Turnstile } from './turnstile.ts';
@@ -68,7 +68,8 @@ const defaultStreamsMax = 10_000;
 /** Starts the client server. Throws a StartupError with one sentence when it cannot listen. */
 export async function runGateway(options: GatewayOptions): Promise<RunningGateway> {
   assertArgument('runGateway', 'options', gatewayOptionsSchema, options);
-  const { configuration, host, port } = options;
+  const { configuration, port } = options;
+  const host = parseHost(options.host) ?? options.host;
   const { limits } = configuration;
   const publicClient = checkedClientOf(configuration, { connectsAtOnce: false });
   const client = uncheckedClient(publicClient);
@@ -104,9 +105,8 @@ export async function runGateway(options: GatewayOptions): Promise<RunningGatewa
     client.close();
     throw error;
   });
-  client.openedDoor(doorAt(options, address.port));
-  const exposure = exposureOf(host);
-  if (exposure !== undefined) options.onWarning?.(exposure);
+  client.openedDoor(doorAt({ ...options, host }, address.port));
+  warnAboutHosts({ ...options, host });
   const unwatch = watchConfiguration(configuration.path, {
     changed: changed => client.list(serversOf(changed)),
     // The servers say what is wrong with it; until then, what is known is good enough.
@@ -129,11 +129,24 @@ export async function runGateway(options: GatewayOptions): Promise<RunningGatewa
 const resolveStreamsMax = (limits: LoadedConfiguration['limits']): number =>
   limits.httpStreamsMax ?? Math.max(defaultStreamsMax, limits.httpConnectionsMax);
 
+function warnAboutHosts({
+  configuration,
+  host,
+  allowedHosts = [],
+  onWarning,
+}: GatewayOptions): void {
+  const exposure = exposureOf(host);
+  if (exposure !== undefined) onWarning?.(exposure);
+  for (const entry of [...configuration.allowedHosts, ...allowedHosts]) {
+    if (parseAllowedHost(entry) !== undefined) continue;
+    onWarning?.(`allowed host ${JSON.stringify(entry)} is ignored: use a host name or a URL`);
+  }
+}
+
 /** As others find it: an address that means all of this machine's tells them nothing. */
 function doorAt({ configuration, host, ownServer }: GatewayOptions, port: number): Door {
-  const isAny = host === '0.0.0.0' || host === '::';
-  const name = isAny ? (configuration.nodes[ownServer ?? '']?.host ?? hostname()) : host;
-  const url = `http://${addressText({ host: name, port })}`;
+  const candidates = [host, configuration.nodes[ownServer ?? '']?.host ?? host];
+  const url = formatUrl({ host: candidates.find(name => !isWildcard(name)) ?? hostname(), port });
   return ownServer === undefined ? { url } : { url, server: ownServer };
 }
 
@@ -145,12 +158,13 @@ function listen(
   server: Server,
   place: { readonly host: string; readonly port: number; readonly backlog: number },
 ): Promise<AddressInfo> {
-  const { host, port } = place;
   return new Promise((resolve, reject) => {
     server.once('error', ({ code, message }: NodeJS.ErrnoException) => {
       const reason =
         code === 'EADDRINUSE' ? 'the port is in use; choose another one' : `${message}`;
-      reject(new StartupError(`the client server cannot listen on ${host}:${port}: ${reason}`));
+      reject(
+        new StartupError(`the client server cannot listen on ${formatAddress(place)}: ${reason}`),
+      );
     });
     server.listen(place, () => resolve(server.address() as AddressInfo));
   });

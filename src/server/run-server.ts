@@ -1,6 +1,7 @@
 import { join } from 'node:path';
-import type { PeerAddress } from '../addresses.ts';
+import { formatAddress, type PeerAddress } from '../addresses.ts';
 import { type View, view } from '../consensus/protocol.ts';
+import { assertPosixPlatform } from '../errors/platform.ts';
 import { StartupError } from '../errors/startup-error.ts';
 import type { Level } from '../events/sentences.ts';
 import { type CreatedHost, createHost } from '../host/create-host.ts';
@@ -65,6 +66,7 @@ const silenceTimeouts = 3;
 
 /** Starts one server of the cluster. Throws a StartupError with one sentence when it cannot. */
 export async function runServer(options: ServerOptions): Promise<RunningServer> {
+  assertPosixPlatform('running a server');
   assertServerOptions(options);
   const { configuration, dataRoot, nodeId } = options;
   const endpoint = endpointOf(options);
@@ -102,10 +104,7 @@ export async function runServer(options: ServerOptions): Promise<RunningServer> 
     });
   const grpc = await orClose(listen, () => close(wired, undefined, storage));
   grpc.setHealth('SERVING');
-  eventLog.say(
-    'info',
-    `listens on ${endpoint.host}:${endpoint.port}, data in ${dataRoot}/${nodeId}`,
-  );
+  eventLog.say('info', `listens on ${formatAddress(endpoint)}, data in ${dataRoot}/${nodeId}`);
   const { context, keeper } = wired;
   places.start(context.host.view(), grpc, endpoint);
   tellWhenUpgraded(context);

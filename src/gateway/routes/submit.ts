@@ -1,4 +1,5 @@
 import { z } from 'zod';
+import { formatAddress } from '../../addresses.ts';
 import type { ClusterClient } from '../../client/cluster-client.ts';
 import { ownIdMaxBytes } from '../../machines/jobs/job.ts';
 import { addJobs } from '../add-jobs.ts';
@@ -74,7 +75,7 @@ async function doorOf(
   const known = await client.describe(server, timeoutMs).catch(() => undefined);
   const door = known?.callers.find(caller => caller.door?.server === server)?.door;
   const place = client.servers.find(({ id }) => id === server);
-  return door?.url ?? (place && `${place.host}:${place.port}`);
+  return door?.url ?? (place && formatAddress(place));
 }
 
 /** Who answers here, and who leads. */
