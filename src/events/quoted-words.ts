@@ -35,13 +35,24 @@ const unescaped = (text: string): string =>
       : String.fromCharCode(Number.parseInt(name.slice(1), 16)),
   );
 
+/** Escaping takes dozens of bytes of heap per match, so long words are escaped in chunks. */
+const chunkLength = 64 * 1024;
+
 /** The word as `wordsOf` reads it, in one line. */
 export function quoted(word: string): string {
   if (/^[^\s"'\\]+$/.test(word) && !hasControls(word)) return word;
+  let text = '"';
+  for (let start = 0; start < word.length; start += chunkLength) {
+    text += escapeChunk(word.slice(start, start + chunkLength));
+  }
+  return `${text}"`;
+}
+
+function escapeChunk(chunk: string): string {
   // One character after the other: four times as fast as a pattern with a function.
-  let text = word.replaceAll('\\', '\\\\').replaceAll('"', '\\"');
+  let text = chunk.replaceAll('\\', '\\\\').replaceAll('"', '\\"');
   for (const [name, character] of Object.entries(escapes)) {
     text = text.replaceAll(character, `\\${name}`);
   }
-  return `"${escapeControls(text)}"`;
+  return escapeControls(text);
 }

@@ -3,8 +3,8 @@ import { type Attempt, bytesOfJob, type JobRecord } from './job.ts';
 
 /** Retry rules, deadlines and the name index, which `bytesOfJob` omits. */
 const jobExtraBytes = 150;
-const claimOverheadBytes = 400;
-const attemptOverheadBytes = 300;
+const claimOverheadBytes = 600;
+const attemptOverheadBytes = 500;
 export const queueBytes = 800;
 export const queueSettingsBytes = 800;
 

@@ -1,5 +1,6 @@
 import { type ByteString, bytesOf, endOfKey, textOf } from '../../codec/byte-string.ts';
 import { quoted } from '../../events/quoted-words.ts';
+import { mebibyte } from '../../words.ts';
 import type { KeyBounds } from './reserved.ts';
 
 /*
@@ -21,7 +22,7 @@ export function putText({ key, value, type, ttlMs, lease }: Put): string {
   const held = lease === undefined ? '' : ` LEASE ${lease}`;
   const rest = `${kind}${life}${held}`;
   if (!isText(key)) return `SET_RAW ${base64(key)} ${base64(value)}${rest}`;
-  return isText(value)
+  return isText(value) && !isLargeBinary(value)
     ? `SET ${quoted(textOf(key))} ${quoted(textOf(value))}${rest}`
     : `SET_BASE64 ${quoted(textOf(key))} ${base64(value)}${rest}`;
 }
@@ -45,3 +46,7 @@ const word = (key: ByteString): string => (key === '' ? '""' : quoted(textOf(key
 const base64 = (bytes: ByteString): string => bytesOf(bytes).toString('base64') || '""';
 const isText = (bytes: ByteString): boolean =>
   Buffer.from(textOf(bytes), 'utf8').equals(bytesOf(bytes));
+
+/** Escaped controls take six bytes, too many for a small heap if the value is large. */
+const isLargeBinary = (value: ByteString): boolean =>
+  value.length > mebibyte && /[^\t\n\r -~\x80-\xff]/.test(value);
