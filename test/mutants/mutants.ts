@@ -13,6 +13,7 @@ import { legacyMutants } from './legacy-mutants.ts';
 import { memberMutants } from './member-mutants.ts';
 import { inFile, type Mutant, mutant } from './mutant.ts';
 import { pastMutants } from './past-mutants.ts';
+import { quotaMutants } from './quota-mutants.ts';
 import { recoveryMutants } from './recovery-mutants.ts';
 import { seamMutants } from './seam-mutants.ts';
 import { serviceMutants } from './service-mutants.ts';
@@ -367,6 +368,7 @@ export const mutants: readonly Mutant[] = [
   ...legacyMutants,
   ...memberMutants,
   ...pastMutants,
+  ...quotaMutants,
   ...recoveryMutants,
   ...seamMutants,
   ...serviceMutants,

@@ -3,6 +3,7 @@ import { checkCounts } from '../../machines/count-check.ts';
 import { checkForgetting } from '../../machines/forgetting.ts';
 import { checkFrame } from '../../machines/frame/frame-check.ts';
 import { checkLogTime } from '../../machines/frame/log-time.ts';
+import { quotaCases } from '../../machines/frame/quota-cases.ts';
 import { checkUnreadable } from '../../machines/frame/unreadable-check.ts';
 import { checkUseTable } from '../../machines/frame/use-table-check.ts';
 import { jobsCases } from '../../machines/jobs/jobs-cases.ts';
@@ -31,6 +32,7 @@ import type { Checker } from '../checkers.ts';
 /** The machines, and their frame. */
 export const checkers: readonly Checker[] = [
   { name: 'old logs and snapshots', focus: 'legacy', run: () => brokenCase(legacyCases) },
+  { name: 'memory quota', focus: 'machines', run: () => brokenCase(quotaCases) },
   { name: 'clock of the log', focus: 'machines', run: () => checkLogTime(300) },
   { name: 'entries of newer versions', focus: 'machines', run: checkUnreadable },
   { name: 'naive idempotency keys', focus: 'machines', run: () => checkUseTable(40) },

@@ -1,0 +1,76 @@
+import { setFlagsFromString } from 'node:v8';
+import { runInNewContext } from 'node:vm';
+import test from 'ava';
+import { machinesBytes } from '../../src/machines/frame/memory-usage.ts';
+import { sessionsMemoryBytes } from '../../src/machines/frame/sessions.ts';
+import { mebibyte } from '../../src/words.ts';
+import { putKey } from '../fixtures/commands.ts';
+import { ServicesOnLog } from '../fixtures/services-on-log.ts';
+import { addJob, claimJobs, createBatch, stateFillers } from '../fixtures/state-fillers.ts';
+
+setFlagsFromString('--expose-gc');
+const collectGarbage = runInNewContext('gc') as () => void;
+
+function heapBytes(): number {
+  collectGarbage();
+  return process.memoryUsage().heapUsed;
+}
+
+const estimate = ({ state, keys }: ServicesOnLog): number =>
+  machinesBytes(state.states) + keys.history.bytes + sessionsMemoryBytes(state.sessions);
+
+type Grow = (log: ServicesOnLog, step: number) => unknown;
+
+const workloads: Readonly<Record<string, Grow>> = {
+  ...Object.fromEntries<Grow>(
+    stateFillers.map(filler => [filler.kind, (log, step) => log.do(...createBatch(filler, step))]),
+  ),
+  'interleaved queues': (log, step) => log.do(addJob(`j${step}`, { queue: `q${step % 100}` })),
+  'queues after a restore': (log, step) => {
+    log.state.token = Math.max(log.state.token, 1e12);
+    log.do(addJob(`j${step}`, { queue: `q${step}` }));
+  },
+  'claimed jobs': (log, step) => log.do(addJob(`j${step}`), claimJobs(`c${step}`, 1)),
+  'completed jobs': (log, step) => {
+    log.do(addJob(`j${step}`), claimJobs(`c${step}`, 1));
+    log.do({ op: 'jobs.finish', id: `j${step}`, token: log.state.token, result: undefined });
+  },
+  'service instances': (log, step) => {
+    log.hear(['n0', 'n1', 'n2']);
+    log.deploy(1000, `d${step}`);
+  },
+  'abandoned sessions': log => {
+    log.open();
+    log.do(...Array.from({ length: 10 }, () => putKey('key', 'value')));
+  },
+};
+
+/** Keeps every state alive, so that collecting one does not distort the next measurement. */
+const measured: ServicesOnLog[] = [];
+
+function createLog(): ServicesOnLog {
+  const log = new ServicesOnLog();
+  measured.push(log);
+  log.wallMs = Date.UTC(2030, 0);
+  log.tick([{ op: 'keys.limit', setsMax: 100_000, bytesMax: mebibyte, ageMs: 0 }]);
+  return log;
+}
+
+for (const [kind, grow] of Object.entries(workloads)) {
+  test.serial(`the estimate for ${kind} is close to the real heap use`, t => {
+    const log = createLog();
+    const before = heapBytes();
+    for (let step = 0; estimate(log) < 8 * mebibyte; step += 1) grow(log, step);
+    const ratio = (heapBytes() - before) / estimate(log);
+    t.log(`heap / estimate: ${ratio.toFixed(2)}`);
+    // Some estimates include memory that only a leader uses, or optional fields.
+    t.true(ratio > 0.2 && ratio < 1.25);
+  });
+}
+
+test.serial('compacted history releases its values', t => {
+  const log = createLog();
+  const before = heapBytes();
+  for (let count = 0; count < 177; count += 1) log.do(putKey('key', 'x'.repeat(500_000)));
+  t.true(heapBytes() - before < 4 * mebibyte);
+});

@@ -1,0 +1,49 @@
+import { inFile, type Mutant, machineMutant, mutant } from './mutant.ts';
+
+const check = 'machines/frame/quota-check.ts';
+const state = 'machines/frame/replicated-state.ts';
+const manager = 'host/quota-manager.ts';
+
+/** Faults in the accounting, enforcement and selection of the memory quota. */
+export const quotaMutants: readonly Mutant[] = [
+  machineMutant(
+    'quota: writes that do not grow the state are rejected',
+    inFile(check, 'afterBytes <= beforeBytes', 'afterBytes < beforeBytes'),
+  ),
+  machineMutant(
+    'quota: one exempt operation exempts its whole transaction',
+    inFile(check, '.some(exceeds)', '.every(exceeds)'),
+  ),
+  machineMutant(
+    'quota: job results are unlimited',
+    inFile(check, 'jobOutputFactor = 1.25', 'jobOutputFactor = 125'),
+  ),
+  machineMutant(
+    'quota: schedules are not checked',
+    inFile(state, 'momentOf(state, entry, 0), transaction)', 'momentOf(state, entry, 0))'),
+  ),
+  machineMutant(
+    'quota: snapshots lose the quota',
+    inFile('machines/frame/state-records.ts', 'quota: state.quotaBytes', 'quota: undefined'),
+  ),
+  machineMutant(
+    'quota: deleted keys still count',
+    inFile('machines/keys/change.ts', 'sumKeyBytes(gone)', 'sumKeyBytes([])'),
+  ),
+  machineMutant(
+    'quota: the estimate depends on the height of a radix tree',
+    inFile(
+      'machines/numbered-map.ts',
+      'if (number >= (spans[height] ?? 1))',
+      'if (number + height > 0)',
+    ),
+  ),
+  mutant(
+    'quota: the leader ignores members whose budget is unknown',
+    inFile(manager, 'budgets.get(id) || currentBytes', 'budgets.get(id) || Infinity'),
+  ),
+  mutant(
+    'quota: the leader sets it before all members support it',
+    inFile(manager, 'state.level < quotaLevel', 'state.level < quotaLevel - 1'),
+  ),
+];
