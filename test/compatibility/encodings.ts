@@ -1,0 +1,108 @@
+import type { ByteReader } from '../../src/codec/byte-reader.ts';
+import { decode, encode, type FieldShapes, type Shape } from '../../src/codec/shape.ts';
+import { fields } from '../../src/codec/shapes.ts';
+import type { PartRule } from '../../src/machines/machine.ts';
+import { machines } from '../../src/machines/machines.ts';
+import { Random } from '../../src/simulation/random.ts';
+
+/** A codec's name, bytes in hexadecimal, and the JSON text of the value that they decode to. */
+export type EncodingSample = readonly [name: string, hex: string, json: string];
+
+/** The codec of every operation, condition, query, watch and snapshot section, by name. */
+export function listCodecs(): ReadonlyMap<string, Shape<unknown>> {
+  const codecs = new Map<string, Shape<unknown>>();
+  const add = (name: string, input: FieldShapes, output?: FieldShapes): void => {
+    codecs.set(`${name} input`, fields(input));
+    if (output !== undefined) codecs.set(`${name} output`, fields(output));
+  };
+  for (const { name, operations, conditions, queries, changes } of machines) {
+    for (const [key, rule] of Object.entries(operations)) {
+      add(`operation ${name}.${key}`, rule.takes, rule.gives);
+    }
+    for (const [key, rule] of Object.entries(queries)) {
+      add(`query ${name}.${key}`, rule.takes, rule.gives);
+    }
+    for (const [key, rule] of Object.entries(conditions)) {
+      add(`condition ${name}.${key}`, rule.takes);
+    }
+    if (changes !== undefined) add(`watch ${name}`, changes.takes, changes.gives);
+  }
+  for (const { name, parts } of machines) {
+    for (const [key, { row }] of Object.entries(parts) as [string, Partial<PartRule<unknown>>][]) {
+      if (row !== undefined) codecs.set(`part ${name}.${key}`, row);
+    }
+  }
+  return codecs;
+}
+
+/** Decodes bytes and encodes the value again. The JSON text preserves the order of the fields. */
+export function roundTrip(name: string, codec: Shape<unknown>, bytes: Buffer): EncodingSample {
+  const value = decode(codec, bytes);
+  const json = JSON.stringify(value, (_, field) => {
+    if (typeof field !== 'object') return field ?? null;
+    // The field names of snapshot rows are neither stored nor public.
+    return name.startsWith('part ') ? Object.values(field) : field;
+  });
+  return [name, encode(codec, value).toString('hex'), json];
+}
+
+const drawsPerCodec = 400;
+const attemptsPerDrawMax = 20_000;
+
+/** Draws random values, and keeps each one that shows a new field or enum value. */
+export function* generateSamples(): Generator<EncodingSample> {
+  const random = new Random(1);
+  for (const [name, codec] of listCodecs()) {
+    const seen = new Set<string>();
+    for (let draw = 0; draw < drawsPerCodec; draw += 1) {
+      const bytes = drawEncoding(name, codec, random);
+      const countBefore = seen.size;
+      for (const feature of listFeatures('', decode(codec, bytes))) seen.add(feature);
+      if (seen.size > countBefore) yield roundTrip(name, codec, bytes);
+    }
+  }
+}
+
+function listFeatures(path: string, value: unknown): string[] {
+  if (typeof value === 'string' && /^(?!x)[a-zA-Z=!<>]+$/.test(value)) return [`${path}=${value}`];
+  if (value === undefined) return [];
+  if (typeof value !== 'object' || value === null || value instanceof Uint8Array) return [path];
+  const children = Object.entries(value).flatMap(([key, field]) =>
+    listFeatures(Array.isArray(value) ? `${path}[]` : `${path}.${key}`, field),
+  );
+  return [path, ...children];
+}
+
+/** Feeds random primitives to the decoder, and backtracks when it rejects one. */
+function drawEncoding(name: string, codec: Shape<unknown>, random: Random): Buffer {
+  const choices: number[] = [];
+  let position = 0;
+  const choose = (candidate: number): number => {
+    if (position === choices.length) choices.push(candidate);
+    return choices[position++] ?? candidate;
+  };
+  const fill = (length: number): string => {
+    if (length > 16) throw new RangeError('too long for a sample');
+    return 'x'.repeat(length);
+  };
+  const reader: Partial<ByteReader> = {
+    remainingBytes: 1,
+    byte: () => choose(random.chance(0.3) ? 1 : random.below(random.pick([2, 16]))),
+    count: () => choose(random.pick([1, 1, random.below(10), random.below(20_000)])),
+    float: () => choose(random.below(100) / 4),
+    utf8: () => `x${choose(random.below(100))}`,
+    latin1: fill,
+    raw: length => Buffer.from(fill(length)),
+  };
+  let cause: unknown;
+  for (let attempt = 0; attempt < attemptsPerDrawMax; attempt += 1) {
+    position = 0;
+    try {
+      return encode(codec, codec.read(reader as ByteReader));
+    } catch (error) {
+      cause = error;
+      choices.length = Math.max(0, position - 1 - (random.chance(0.1) ? random.below(8) : 0));
+    }
+  }
+  throw new Error(`cannot generate a value for ${name}`, { cause });
+}

@@ -1,0 +1,155 @@
+import { readdirSync, readFileSync, statSync, writeFileSync } from 'node:fs';
+import { join } from 'node:path';
+import { setTimeout as sleep } from 'node:timers/promises';
+import { freePorts } from '../fixtures/free-ports.ts';
+import { TestCluster } from '../fixtures/test-cluster.ts';
+import { createPattern } from './patterns.ts';
+import type { ReleaseFiles } from './release-files.ts';
+import { type Exchange, listMetrics, probe, RecordingClient, writeRound } from './scenario.ts';
+import {
+  dataDirectory,
+  readDatabase,
+  runCommand,
+  type Source,
+  sources,
+  startFrom,
+} from './stored-data.ts';
+
+/** Long enough for the agent, the leader's timers and `raft.db` to catch up. */
+const settleMs = 3000;
+
+/** Writes a data directory and a backup, and records what this build returns after opening them. */
+export async function recordData(release: ReleaseFiles): Promise<void> {
+  await withCluster(cluster => writeData(cluster, release));
+  for (const source of sources) {
+    // The second run is slower and years later, which reveals the values that depend on time.
+    const first = await withCluster(cluster => observe(cluster, release, source, false));
+    const second = await withCluster(cluster => observe(cluster, release, source, true));
+    const patterns = first.exchanges.map((exchange, index) =>
+      createPattern(exchange, second.exchanges[index], volatilePaths(exchange)),
+    );
+    release.writeJsonLines(`${source}-responses.jsonl`, patterns);
+    if (source === 'backup') continue;
+    release.writeLines('metrics.txt', first.metrics);
+    release.writeJsonLines('database.jsonl', [first.database]);
+  }
+}
+
+/** Later versions may reword errors, and need other log entries or terms for new writes. */
+function volatilePaths({ request, status }: Exchange): RegExp {
+  if (request === 'GET /v1/cluster') return /^\.body/;
+  if (status >= 400) return /\.(title|detail|hint|msg)$/;
+  if (/^GET \/v1\/(entries|batches)/.test(request)) return /(applied|commit)_index$/;
+  return /(body\.term|index|remaining_?ms|in_?ms|left_?ms)$/i;
+}
+
+async function withCluster<Result>(run: (cluster: TestCluster) => Promise<Result>) {
+  const cleanups: (() => Promise<void>)[] = [];
+  const owner = { teardown: (cleanup: () => Promise<void>) => cleanups.push(cleanup) };
+  try {
+    return await run(await TestCluster.create(owner, { count: 1, hasDatabase: true }));
+  } finally {
+    for (const cleanup of cleanups) await cleanup();
+  }
+}
+
+async function observe(
+  cluster: TestCluster,
+  release: ReleaseFiles,
+  source: Source,
+  isLate: boolean,
+) {
+  const shiftClock = 'data:text/javascript,const { now } = Date; Date.now = () => now() + 3e11';
+  await startFrom(cluster, release, source, isLate ? ['--import', shiftClock] : []);
+  if (isLate) await sleep(4 * settleMs);
+  const exchanges = await probe(cluster);
+  const metrics = await listMetrics(cluster);
+  await sleep(settleMs);
+  return { exchanges, metrics, database: await readDatabase(cluster) };
+}
+
+async function writeData(cluster: TestCluster, release: ReleaseFiles): Promise<void> {
+  const http = new RecordingClient(cluster);
+  const config = join(cluster.folder, 'n0.json');
+  const base = JSON.parse(readFileSync(config, 'utf8'));
+  const [gatewayPort] = await freePorts(1);
+  const workloads = {
+    drivers: ['mock'],
+    gatewayPort,
+    allow: { images: ['web'] },
+    labels: { disk: 'fast' },
+  };
+  const runServer = async (settings: object, write: () => Promise<void>): Promise<void> => {
+    writeFileSync(config, JSON.stringify({ ...base, ...settings }));
+    cluster.startServer('n0');
+    await sleep(settleMs);
+    await cluster.leader();
+    await write();
+    await sleep(settleMs);
+    cluster.signal('n0', 'SIGTERM');
+    await cluster.exitOf('n0');
+  };
+  const writeAll = async (name: string, revision: number): Promise<void> => {
+    await writeRound(http, name);
+    await http.send('POST /v1/kv/compact', { revision }, { 'content-type': 'application/json' });
+    await writeTimedOperations(http, name);
+    await writeServices(http, name);
+  };
+  writeFileSync(join(cluster.folder, 'client.json'), JSON.stringify({ ...base, workloads }));
+  cluster.startClient();
+  await runServer({ workloads, limits: { snapshotIntervalBytes: 50_000 } }, async () => {
+    await writeAll('snapshot', 2);
+    // Each of these triggers a snapshot without changing the state.
+    for (const filler of ['x', 'y']) {
+      await http.send('POST /v1/txn', {
+        compare: [{ key: 'filler', value: filler.repeat(50_000) }],
+        else: [{ op: 'delete', key: 'filler' }],
+      });
+      await sleep(settleMs);
+    }
+  });
+  const limits = { historyMaxRevisions: 5000, jobsMaxBytes: 50_000_000 };
+  await runServer({ workloads, limits }, () => writeAll('tail', 3));
+  // Without an agent, the services reach a state that no longer changes.
+  await runServer({}, async () => {
+    await sleep(5 * settleMs);
+    await runCommand(cluster, 'backup', release.path('cluster.backup'));
+  });
+  const directory = dataDirectory(cluster);
+  const names = readdirSync(directory, { recursive: true, encoding: 'utf8' });
+  const files = names.filter(name => statSync(join(directory, name)).isFile());
+  release.packDataDirectory(directory, files);
+}
+
+/** Causes the operations that only a timer proposes: expiry, a schedule's run, a lock timeout. */
+async function writeTimedOperations(http: RecordingClient, name: string): Promise<void> {
+  const job = { queue: `${name}-timed`, payload: null };
+  await http.send(`PUT /v1/kv/${name}/expired?ttl=1`, 'expired');
+  await http.send('POST /v1/jobs', [{ ...job, ttlMs: 1000 }]);
+  await http.send(`PUT /v1/schedules/${name}-fired`, { ...job, everyMs: 1000 });
+  await http.attempt(`POST /v1/locks/${name}/acquire`, { holder: 'bob', ttl: 60, waitMs: 1800 });
+  await http.send(`DELETE /v1/schedules/${name}-fired`);
+  await http.send(`PATCH /v1/queues/${job.queue}`, { paused: true });
+}
+
+async function writeServices(http: RecordingClient, name: string): Promise<void> {
+  const path = `/v1/deployments/${name}`;
+  const deploy = async (deployment: string, image: string): Promise<void> => {
+    const yaml = `ServiceType: Mock\nservices:\n  web:\n    image: ${image}\n`;
+    const headers = { 'content-type': 'application/yaml' };
+    await http.send(`POST /v1/deployments?name=${deployment}`, yaml, headers);
+    await sleep(settleMs);
+  };
+  await deploy(name, 'web:1');
+  await deploy(name, 'web:2');
+  await http.send(`POST ${path}/rollback`);
+  await http.send(`PATCH ${path}`, { services: { web: { replicas: 2 } } });
+  await http.send(`POST ${path}/restart`, { service: 'web' });
+  await deploy(`${name}-removed`, 'web:1');
+  await http.send(`DELETE ${path}-removed`);
+  // One node has nowhere to migrate to, but a rejected operation is in the log too.
+  await http.attempt(`POST ${path}/migrate`, { instance: 'unknown' });
+  await http.send('POST /v1/nodes/n0/cordon');
+  await http.send('POST /v1/nodes/n0/uncordon');
+  await http.send('PATCH /v1/placement', { weights: { same: name.length } });
+}

@@ -1,0 +1,64 @@
+import { mkdirSync, readdirSync, readFileSync, writeFileSync } from 'node:fs';
+import { dirname, join } from 'node:path';
+import { gunzipSync, gzipSync } from 'node:zlib';
+import type { TypeGraph } from './type-graph.ts';
+
+const releasesDirectory = 'test/compatibility/releases';
+
+const { bin } = JSON.parse(readFileSync('package.json', 'utf8'));
+export const programPath: string = bin['gossip-raft'];
+
+export const listRecordedReleases = (): ReleaseFiles[] =>
+  readdirSync(releasesDirectory).map(version => new ReleaseFiles(version));
+
+/** The files that `record-release.ts` wrote for one release. They never change afterwards. */
+export class ReleaseFiles {
+  readonly version: string;
+
+  constructor(version: string) {
+    this.version = version;
+  }
+
+  path(name: string): string {
+    return join(releasesDirectory, this.version, name);
+  }
+
+  readLines(name: string): string[] {
+    return readFileSync(this.path(name), 'utf8').trimEnd().split('\n');
+  }
+
+  writeLines(name: string, lines: readonly string[]): void {
+    writeFileSync(this.path(name), `${lines.join('\n')}\n`);
+  }
+
+  readJsonLines<Value>(name: string): Value[] {
+    return this.readLines(name).map(line => JSON.parse(line));
+  }
+
+  writeJsonLines(name: string, values: readonly unknown[]): void {
+    const lines = values.map(value => JSON.stringify(value));
+    this.writeLines(name, lines);
+  }
+
+  readTypes(): TypeGraph {
+    const [exports, ...nodes] = this.readJsonLines('types.jsonl');
+    return { exports, nodes } as TypeGraph;
+  }
+
+  writeTypes({ exports, nodes }: TypeGraph): void {
+    this.writeJsonLines('types.jsonl', [exports, ...nodes]);
+  }
+
+  packDataDirectory(directory: string, names: readonly string[]): void {
+    const files = names.map(name => [name, readFileSync(join(directory, name), 'base64')]);
+    writeFileSync(this.path('data-directory.json.gz'), gzipSync(JSON.stringify(files)));
+  }
+
+  unpackDataDirectory(directory: string): void {
+    const json = gunzipSync(readFileSync(this.path('data-directory.json.gz'))).toString();
+    for (const [name, content] of JSON.parse(json)) {
+      mkdirSync(dirname(join(directory, name)), { recursive: true });
+      writeFileSync(join(directory, name), content, 'base64');
+    }
+  }
+}

@@ -1,0 +1,42 @@
+import test from 'ava';
+import { TestCluster } from '../fixtures/test-cluster.ts';
+import { until } from '../fixtures/until.ts';
+import { findMismatches } from './patterns.ts';
+import { listRecordedReleases, type ReleaseFiles } from './release-files.ts';
+import { type Exchange, listMetrics, probe } from './scenario.ts';
+import { readDatabase, type Source, startFrom } from './stored-data.ts';
+
+async function compareResponses(cluster: TestCluster, release: ReleaseFiles, source: Source) {
+  await startFrom(cluster, release, source);
+  const actual = await probe(cluster);
+  return release
+    .readJsonLines<Exchange>(`${source}-responses.jsonl`)
+    .flatMap((pattern, index) => findMismatches(pattern, actual[index], `${pattern.request} `));
+}
+
+for (const release of listRecordedReleases()) {
+  test(`a data directory of ${release.version} gives the same responses, metrics and raft.db`, async t => {
+    const cluster = await TestCluster.create(t, { count: 1, hasDatabase: true });
+    t.deepEqual(await compareResponses(cluster, release, 'data-directory'), []);
+
+    const metrics = new Set(await listMetrics(cluster));
+    const missingMetrics = release.readLines('metrics.txt').filter(line => !metrics.has(line));
+    t.deepEqual(missingMetrics, []);
+
+    const [expected] = release.readJsonLines('database.jsonl');
+    const compare = async () => findMismatches(expected, await readDatabase(cluster));
+    await until('raft.db catches up', async () => (await compare()).length === 0).catch(t.log);
+    t.deepEqual(await compare(), []);
+  });
+
+  test(`a restored backup of ${release.version} gives the same responses`, async t => {
+    const cluster = await TestCluster.create(t, { count: 1 });
+    t.deepEqual(await compareResponses(cluster, release, 'backup'), []);
+  });
+}
+
+test('a pattern allows new fields, but no changed values, missing fields or extra items', t => {
+  const pattern = { id: 1, at: '<number>', items: ['a'] };
+  t.deepEqual(findMismatches(pattern, { id: 1, at: 5, items: ['a'], extra: true }), []);
+  t.is(findMismatches(pattern, { id: 2, items: ['a', 'b'] }).length, 3);
+});

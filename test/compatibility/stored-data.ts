@@ -1,0 +1,52 @@
+import { execFile } from 'node:child_process';
+import { join } from 'node:path';
+import { promisify } from 'node:util';
+import type { TestCluster } from '../fixtures/test-cluster.ts';
+import { programPath, type ReleaseFiles } from './release-files.ts';
+
+export const sources = ['data-directory', 'backup'] as const;
+export type Source = (typeof sources)[number];
+
+export const dataDirectory = (cluster: TestCluster): string => join(cluster.folder, 'data', 'n0');
+
+export async function runCommand(cluster: TestCluster, ...words: string[]): Promise<void> {
+  const config = join(cluster.folder, 'n0.json');
+  await promisify(execFile)(process.execPath, [programPath, ...words, '--config', config]);
+}
+
+/** Starts a one-server cluster and its gateway from the data that a release wrote. */
+export async function startFrom(
+  cluster: TestCluster,
+  release: ReleaseFiles,
+  source: Source,
+  nodeFlags: readonly string[] = [],
+): Promise<void> {
+  if (source === 'backup') await runCommand(cluster, 'restore', release.path('cluster.backup'));
+  else release.unpackDataDirectory(dataDirectory(cluster));
+  cluster.startServer('n0', nodeFlags);
+  cluster.startClient();
+  await cluster.leader().catch(cause => {
+    throw new Error(`the server did not start:\n${cluster.output('n0')}`, { cause });
+  });
+}
+
+/** Reads the columns of every table in `raft.db`, and its jobs and queues. */
+export async function readDatabase(cluster: TestCluster): Promise<object> {
+  const { default: Database } = await import('libsql');
+  const database = new Database(join(dataDirectory(cluster), 'raft.db'), { readonly: true });
+  try {
+    const select = (sql: string) => database.prepare(sql).raw().all() as [string, string][];
+    const columns = select(
+      "SELECT t.name || '.' || c.name, c.type FROM sqlite_schema t, pragma_table_info(t.name) c",
+    );
+    return {
+      columns: Object.fromEntries(columns),
+      jobs: select(
+        'SELECT id, queue, type, state, payload, result, error FROM jobs ORDER BY number',
+      ),
+      queues: select('SELECT name, paused FROM queues ORDER BY name'),
+    };
+  } finally {
+    database.close();
+  }
+}

@@ -1,0 +1,75 @@
+import test from 'ava';
+import { findTypeBreaks } from './compare-types.ts';
+import { listCodecs, roundTrip } from './encodings.ts';
+import { listRecordedReleases } from './release-files.ts';
+import { findSurfaceBreaks, listSurface } from './surface.ts';
+import { extractPackageTypes, extractTypes } from './type-graph.ts';
+
+/* If one of these tests fails, restore the name or add an alias. Never edit the recorded files. */
+
+const surface = await listSurface();
+
+for (const release of listRecordedReleases()) {
+  test(`exports and their types are compatible with ${release.version}`, t => {
+    t.deepEqual(findTypeBreaks(release.readTypes(), extractPackageTypes()), []);
+  });
+
+  test(`routes, errors, commands, settings, RPCs and codes of ${release.version} remain`, t => {
+    t.deepEqual(findSurfaceBreaks(release.readLines('surface.txt'), surface), []);
+  });
+
+  test(`operations, queries and snapshot rows are encoded as in ${release.version}`, t => {
+    const codecs = listCodecs();
+    for (const line of release.readLines('encodings.tsv')) {
+      const [name = '', hex = '', json] = line.split('\t');
+      const codec = codecs.get(name) ?? t.fail(`${name} was removed`);
+      const bytes = Buffer.from(hex, 'hex');
+      t.notThrows(() => roundTrip(name, codec, bytes), name);
+      t.deepEqual(roundTrip(name, codec, bytes), [name, hex, json]);
+    }
+  });
+}
+
+test('the surface comparison reports removals and new requirements, but no additions', t => {
+  const breaks = findSurfaceBreaks(
+    ['a', 'a requires x', 'b'],
+    ['a', 'a requires y', 'c', 'c requires z'],
+  );
+  t.deepEqual(breaks, ['missing: b', 'new: a requires y']);
+});
+
+test('the type comparison reports breaking edits and accepts compatible ones', t => {
+  const original = `
+    type Options = { retry?: { delayMs?: number }; mode: 'a' | 'b' };
+    type Result = { kind: 'ok'; next: Result[] } | { kind: 'no'; cause: string };
+    export declare class Client { run(options: Options): Promise<Result>; }`;
+  const edits = [
+    ['Options', 'Settings', true],
+    ['options', 'settings', true],
+    ['mode:', 'extra?: 1; mode?:', true],
+    ["'b'", "'b' | 'c'", true],
+    ['cause:', 'extra: 1; cause:', true],
+    ['Options)', 'Options, extra?: 1)', true],
+    ['Client', 'Caller', false],
+    ['run', 'start', false],
+    ['delayMs', 'waitMs', false],
+    ['cause', 'reason', false],
+    ['cause:', 'cause?:', false],
+    ['retry?', 'retry', false],
+    ['mode:', 'extra: 1; mode:', false],
+    ["'b'", "'c'", false],
+    ['number', 'string', false],
+    ['Options)', 'Options, extra: 1)', false],
+    ['Promise<Result>', 'Result', false],
+  ] as const;
+  const edited = edits.map(([from, to], index) => [index, original.replaceAll(from, to)]);
+  const { exports, nodes } = extractTypes({ original, ...Object.fromEntries(edited) });
+  const select = (module: string | number) => {
+    const type = exports[`${module} value Client`];
+    return { nodes, exports: type === undefined ? {} : { 'module value Client': type } };
+  };
+  for (const [index, [from, to, isCompatible]] of edits.entries()) {
+    const breaks = findTypeBreaks(select('original'), select(index));
+    t.is(breaks.length === 0, isCompatible, `${from} -> ${to}: ${breaks}`);
+  }
+});
