@@ -6,11 +6,13 @@ import {
   leaseKey,
   leaseOfKey,
   leasesSlot,
+  readDeadlineMs,
 } from '../machines/leases/lease-table.ts';
 import { leasesPerOperationMax } from '../machines/leases/leases.ts';
 import type { PersistentMap } from '../machines/persistent-map.ts';
 import { DeadlineHeap } from './deadline-heap.ts';
 import type { HostContext } from './host-context.ts';
+import { LeaseCheckpointer } from './lease-checkpointer.ts';
 
 /** A leader that takes no proposals now is asked again then. */
 const retryMs = 100;
@@ -18,6 +20,10 @@ const retryMs = 100;
 const sleepMaxMs = 24 * 60 * 60 * 1000;
 /** A timer that fires so late: the process has stood still, and what was sent to it may wait. */
 const standstillMs = 100;
+/** After a leader change, holders have at least this long (at most their TTL) to renew. */
+const electionGraceMs = 1000;
+/** The same after an event-loop stall. Log time includes stalls, but not elections. */
+const stallGraceMs = 60_000;
 
 /** Deadlines of leases that are gone are swept out when they are the more part, beyond so many. */
 const heapSlack = 1000;
@@ -35,15 +41,17 @@ export type KeptAlive = { readonly lease: number; readonly ttlMs: number };
  * Counts how long leases have left, at the leader and by its own clock. It proposes the end of
  * those whose time is over; only the log ends them.
  *
- * Never early: each begins with its full time when the server begins to lead, when the log has
- * granted or renewed it, and when the process has stood still and so may not have heard of its
- * holder. What keeps a lease alive counts from the moment at which the request came in, and is
+ * Never early: a lease has its full TTL when the log grants or renews it. After an election or a
+ * stall it continues from its replicated deadline (see LeaseCheckpointer), or restarts if it has
+ * none. What keeps a lease alive counts from the moment at which the request came in, and is
  * answered only by a leader that was none the less leader after it: the next one has begun later.
  */
 export class LeaseKeeper {
   readonly #context: HostContext;
   readonly #kept = new Map<number, Kept>();
   readonly #deadlines = new DeadlineHeap();
+  readonly #checkpointer: LeaseCheckpointer;
+  #graceMs = electionGraceMs;
   #granted: PersistentMap<Lease> | undefined;
   /** The term in which this server counts; undefined while it does not lead. */
   #term: number | undefined;
@@ -56,6 +64,7 @@ export class LeaseKeeper {
 
   constructor(context: HostContext) {
     this.#context = context;
+    this.#checkpointer = new LeaseCheckpointer(context);
   }
 
   start(): void {
@@ -65,6 +74,7 @@ export class LeaseKeeper {
 
   stop(): void {
     this.#unsubscribe();
+    this.#checkpointer.reset();
     this.#callOff();
   }
 
@@ -99,10 +109,17 @@ export class LeaseKeeper {
     });
   }
 
+  /** Makes keep-alives survive a leader change; see `LeaseCheckpointer.cover`. */
+  replicate(kept: readonly KeptAlive[]): Promise<boolean> | undefined {
+    return this.#checkpointer.cover(kept.filter(({ ttlMs }) => ttlMs > 0));
+  }
+
   #look(): void {
     if (this.#hasStoodStill()) this.#beginAnew();
     this.#follow();
-    if (this.#term !== undefined) this.#endWhatIsOver();
+    if (this.#term === undefined) return;
+    this.#endWhatIsOver();
+    this.#checkpointer.schedule(this.#deadlines.first?.atMs);
   }
 
   /** The timer should have woken us long ago: whatever comes first now, comes after a gap. */
@@ -144,9 +161,20 @@ export class LeaseKeeper {
       if (after === undefined) {
         this.#kept.delete(lease);
         this.#ending.delete(lease);
-      } else this.#begin(lease, after, now);
+      } else {
+        const elapsedMs = before === undefined ? this.#elapsedMs(lease, after) : 0;
+        this.#begin(lease, after, now - elapsedMs);
+      }
     }
     this.#granted = granted;
+  }
+
+  /** The part of the TTL that has certainly passed, according to the log. */
+  #elapsedMs(lease: number, { ttlMs }: Lease): number {
+    const { states, clock } = this.#context.applyLoop.state;
+    const deadlineMs = readDeadlineMs(states[leasesSlot.name] as LeasesState, lease);
+    if (deadlineMs === undefined) return 0;
+    return Math.max(0, ttlMs - Math.max(this.#graceMs, deadlineMs - clock.nowMs));
   }
 
   /** One that stands in the heap with an earlier deadline is put back when that has come. */
@@ -173,6 +201,8 @@ export class LeaseKeeper {
   }
 
   #reset(): void {
+    this.#checkpointer.reset();
+    this.#graceMs = electionGraceMs;
     this.#term = undefined;
     this.#granted = undefined;
     this.#kept.clear();
@@ -242,6 +272,7 @@ export class LeaseKeeper {
 
   /** Holders may have spoken while nobody listened here. */
   #beginAnew(): void {
+    this.#graceMs = stallGraceMs;
     this.#granted = undefined;
     this.#kept.clear();
     this.#deadlines.clear();

@@ -143,14 +143,18 @@ export class Queries {
 
   /**
    * Nobody is told that a lease is over before the log has ended it: if the entry is lost with this
-   * leader, the next one gives the lease its full time, and its holder would have let go of it.
+   * leader, the next one gives the lease more time, and its holder would have let go of it.
    */
   #keepAlive({ leases }: QueryFields<'leases.keepAlive'>, askedAtMs: number) {
     const kept = this.#context.leases.keepAlive(leases, askedAtMs);
+    const replicated = this.#context.leases.replicate(kept);
     const over = kept
       .filter(({ ttlMs }) => ttlMs === 0)
       .map(({ lease }) => ({ lease, endsAt: this.#context.leases.endingAt(lease) }));
     return async (): Promise<QueryAnswer<'leases.keepAlive'>> => {
+      if (replicated !== undefined && !(await replicated)) {
+        throw new Undecided('the leader could not replicate the keep-alive; try again');
+      }
       for (const { lease, endsAt } of over) {
         const isPassed = endsAt === undefined || (await this.#hasApplied(endsAt));
         // Of one whose end is not even in the log yet, nor counted here any more, nothing is known.

@@ -1,5 +1,5 @@
 import { demand } from './failure.ts';
-import { grantedIn, type LeaseData } from './models/leases-model.ts';
+import { grantedIn, type LeaseData, readDeadlines } from './models/leases-model.ts';
 import type { ModelStep } from './models/model-log.ts';
 
 /** Durations are whole milliseconds, and clocks are read one after the other. */
@@ -37,6 +37,16 @@ export class TimeJudge {
       const earlyMs = mayEndAtMs - appendedAtMs;
       demand(earlyMs <= 0, `the lease ${lease} ends ${earlyMs} ms too early`);
       this.#ended.set(lease, { renewals, atMs: appendedAtMs });
+    }
+    this.#checkDeadlines(after, appendedAtMs);
+  }
+
+  /** A leader elected right after this entry must not be able to end any lease early. */
+  #checkDeadlines(state: ModelStep['after'], appendedAtMs: number): void {
+    for (const [lease, deadlineMs] of readDeadlines(state) ?? []) {
+      const endMs = this.#endOf(appendedAtMs, Math.max(0, deadlineMs - state.at.nowMs));
+      const earlyMs = this.mayEndAtMs(lease) - endMs - roundingMs;
+      demand(earlyMs <= 0, `the replicated deadline of lease ${lease} is ${earlyMs} ms too early`);
     }
   }
 

@@ -46,6 +46,7 @@ async function keepAlive({
   };
   const keeper = {
     keepAlive: () => [{ lease: 1, ttlMs: 0 }],
+    replicate: () => undefined,
     endingAt: () => endsAt,
     isOver: () => (state.states['leases'] as { granted: { size: number } }).granted.size === 0,
   };

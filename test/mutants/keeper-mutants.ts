@@ -1,6 +1,8 @@
 import { inFile, type Mutant, mutant } from './mutant.ts';
 
 const keeper = 'host/lease-keeper.ts';
+const checkpointer = 'host/lease-checkpointer.ts';
+const table = 'machines/leases/lease-table.ts';
 const heap = 'host/deadline-heap.ts';
 const raiser = 'host/level-raiser.ts';
 const admission = 'host/admission.ts';
@@ -176,5 +178,49 @@ export const keeperMutants: readonly Mutant[] = [
   mutant(
     'old objects that no archive holds are not looked for',
     inFile(upgrading, '  places.finish();\n', ''),
+  ),
+  mutant(
+    'lease checkpoint: a keep-alive is confirmed before it is replicated',
+    inFile(checkpointer, 'if (marginMs <= 0) awaited.add(batch);', ''),
+  ),
+  mutant(
+    'lease checkpoint: a keep-alive is confirmed although its entry was lost',
+    inFile('host/queries.ts', '!(await replicated)', '(await replicated) === undefined'),
+  ),
+  mutant(
+    'lease checkpoint: keep-alives are never replicated',
+    inFile(
+      checkpointer,
+      'if (marginMs >= keepAliveMarginMs / 2) continue;',
+      'if (ttlMs > 0) continue;',
+    ),
+  ),
+  mutant(
+    'lease checkpoint: log time is trusted before the first command of the term',
+    inFile(checkpointer, 'this.#isClockRunning ? logTimeNow', 'this.#isEnabled ? logTimeNow'),
+  ),
+  mutant(
+    'lease checkpoint: proposed below the feature level',
+    inFile(checkpointer, 'level >= checkpointLevel', 'level >= 1'),
+  ),
+  mutant(
+    'lease checkpoint: deadlines are stored below the feature level',
+    inFile(table, 'firstCheckpointMs === undefined ? deadlines : ', ''),
+  ),
+  mutant(
+    'lease checkpoint: a renewal undoes a later keep-alive',
+    inFile(table, 'known.ttlMs ? 0 : previousMs', 'known.ttlMs ? 0 : 0'),
+  ),
+  mutant(
+    'lease checkpoint: deadlines of ended leases remain',
+    inFile(table, 'deadlines.withoutAll(sortedKeys)', 'deadlines'),
+  ),
+  mutant(
+    'lease checkpoint: a new leader restarts every TTL',
+    inFile(keeper, 'now - elapsedMs', 'now'),
+  ),
+  mutant(
+    'lease checkpoint: holders get no time to renew after a stall',
+    inFile(keeper, 'this.#graceMs = stallGraceMs;', ''),
   ),
 ];

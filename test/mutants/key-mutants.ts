@@ -82,11 +82,10 @@ export const keyMutants: readonly Mutant[] = [
     'leases end one by one',
     inFile(
       table,
-      '  draft.set(leasesSlot, { granted: granted.withoutAll(ending.map(leaseKey)) });\n' +
+      '  remove(draft, ending.map(leaseKey));\n' +
         '  for (const lease of ending) draft.endLease(lease);\n',
       '  for (const lease of ending) {\n' +
-        '    const rest = draft.get(leasesSlot).granted.without(leaseKey(lease));\n' +
-        '    draft.set(leasesSlot, { granted: rest });\n' +
+        '    remove(draft, [leaseKey(lease)]);\n' +
         '    draft.endLease(lease);\n  }\n',
     ),
   ),

@@ -51,6 +51,7 @@ const held = new Set([
   'GRANT',
   'REVOKE',
   'EXPIRE',
+  'CHECKPOINT',
 ]);
 
 const heldOperations: ReadonlySet<string> = new Set<Operation['op']>([

@@ -6,9 +6,9 @@ import { PersistentMap } from '../persistent-map.ts';
 /**
  * Something that is kept alive by whoever holds it; what hangs on it goes with it.
  *
- * When it ends is no part of the replicated state: the leader alone counts, anew and in full
- * whenever a lease has become another object, and whenever it has begun to lead. So a lease ends
- * late, and never early; and to keep it alive needs no entry of the log.
+ * The leader tracks its exact deadline, and restarts the TTL whenever this object is replaced. The
+ * replicated state holds only an upper bound, from which the next leader continues. So a lease may
+ * end late but never early, and most keep-alives need no log entry.
  */
 export type Lease = {
   readonly ttlMs: number;
@@ -21,11 +21,27 @@ export type Lease = {
 export type LeasesState = {
   /** By `leaseKey`. */
   readonly granted: PersistentMap<Lease>;
+  /** By `leaseKey`: the log time after which no holder relies on the lease. */
+  readonly deadlines: PersistentMap<{ readonly atMs: number }>;
+  /**
+   * Log time of the first checkpoint. Until then no deadlines are kept, so that the state equals
+   * that of members below `checkpointLevel`.
+   */
+  readonly firstCheckpointMs: number | undefined;
 };
+
+/** The feature level that introduces replicated deadlines. */
+export const checkpointLevel = 4;
+/** A checkpoint covers this much time of further keep-alives. Part of the log's semantics. */
+export const keepAliveMarginMs = 120_000;
 
 export const leasesSlot: Slot<LeasesState, 'leases'> = {
   name: 'leases',
-  create: () => ({ granted: PersistentMap.empty() }),
+  create: () => ({
+    granted: PersistentMap.empty(),
+    deadlines: PersistentMap.empty(),
+    firstCheckpointMs: undefined,
+  }),
 };
 
 export const ttlMaxMs = 100 * 365 * 24 * 60 * 60 * 1000;
@@ -40,9 +56,45 @@ export const leaseOfKey = (key: string): number => Number.parseInt(key, 16);
 export const leaseOf = (draft: Draft, lease: number): Lease | undefined =>
   draft.get(leasesSlot).granted.get(leaseKey(lease));
 
-function put(draft: Draft, lease: number, value: Lease): void {
-  const { granted } = draft.get(leasesSlot);
-  draft.set(leasesSlot, { granted: granted.with(leaseKey(lease), value) });
+/** The replicated deadline in log time; undefined before the first checkpoint. */
+export function readDeadlineMs(state: LeasesState, lease: number): number | undefined {
+  const { granted, deadlines, firstCheckpointMs } = state;
+  if (firstCheckpointMs === undefined) return undefined;
+  const key = leaseKey(lease);
+  return deadlines.get(key)?.atMs ?? firstCheckpointMs + (granted.get(key)?.ttlMs ?? 0);
+}
+
+/** Starts keeping deadlines, and extends those of the leases that were kept alive. */
+export function checkpointLeases(draft: Draft, keptAlive: readonly number[]): void {
+  const state = draft.get(leasesSlot);
+  const { granted, firstCheckpointMs = draft.at.nowMs } = state;
+  let { deadlines } = state;
+  for (const key of keptAlive.map(leaseKey)) {
+    const known = granted.get(key);
+    if (known === undefined) continue;
+    deadlines = deadlines.with(key, { atMs: draft.at.nowMs + known.ttlMs + keepAliveMarginMs });
+  }
+  draft.set(leasesSlot, { granted, deadlines, firstCheckpointMs });
+}
+
+function put(draft: Draft, lease: number, value: Lease, deadlineMinMs = 0): void {
+  const { granted, deadlines, firstCheckpointMs } = draft.get(leasesSlot);
+  const key = leaseKey(lease);
+  const atMs = Math.max(deadlineMinMs, draft.at.nowMs + value.ttlMs);
+  draft.set(leasesSlot, {
+    granted: granted.with(key, value),
+    deadlines: firstCheckpointMs === undefined ? deadlines : deadlines.with(key, { atMs }),
+    firstCheckpointMs,
+  });
+}
+
+function remove(draft: Draft, sortedKeys: readonly string[]): void {
+  const { granted, deadlines, firstCheckpointMs } = draft.get(leasesSlot);
+  draft.set(leasesSlot, {
+    granted: granted.withoutAll(sortedKeys),
+    deadlines: deadlines.withoutAll(sortedKeys),
+    firstCheckpointMs,
+  });
 }
 
 /** A new lease; its number is greater than those of all before it. */
@@ -59,7 +111,11 @@ export function grantLease(
 export function renewLease(draft: Draft, lease: number, ttlMs?: number): void {
   const known = leaseOf(draft, lease);
   if (known === undefined) throw new Aborted('leaseNotFound');
-  put(draft, lease, { ...known, ttlMs: ttlMs ?? known.ttlMs, renewals: known.renewals + 1 });
+  const renewed = { ...known, ttlMs: ttlMs ?? known.ttlMs, renewals: known.renewals + 1 };
+  // While this entry was in flight, the leader may have confirmed a keep-alive that relies on the
+  // previous deadline. Only a shorter TTL overrides it.
+  const previousMs = readDeadlineMs(draft.get(leasesSlot), lease);
+  put(draft, lease, renewed, renewed.ttlMs < known.ttlMs ? 0 : previousMs);
 }
 
 /** Whatever is to hang on a lease that somebody names asks here whether it may. */
@@ -79,7 +135,7 @@ export function endLeases(draft: Draft, leases: readonly number[]): number {
   if (ending.length === 0) return 0;
   // All of them are over before anybody hears of one: what is freed by the end of a lease must not
   // be handed to somebody whose own lease ends in the same moment.
-  draft.set(leasesSlot, { granted: granted.withoutAll(ending.map(leaseKey)) });
+  remove(draft, ending.map(leaseKey));
   for (const lease of ending) draft.endLease(lease);
   return ending.length;
 }
@@ -93,5 +149,6 @@ export function endPrivate(draft: Draft, leases: readonly number[]): void {
     if (lease !== 0 && granted.get(key)?.isPrivate) keys.push(key);
   }
   if (keys.length === 0) return;
-  draft.set(leasesSlot, { granted: granted.withoutAll(keys.sort((a, b) => (a < b ? -1 : 1))) });
+  keys.sort((a, b) => (a < b ? -1 : 1));
+  remove(draft, keys);
 }

@@ -3,6 +3,8 @@ import { count, fields, flag, list, optional } from '../../codec/shapes.ts';
 import { condition, kept, machine, noLeases, nothingDue, operation, query } from '../machine.ts';
 import { PersistentMap } from '../persistent-map.ts';
 import {
+  checkpointLeases,
+  checkpointLevel,
   endLeases,
   grantLease,
   type Lease,
@@ -19,7 +21,7 @@ import {
 export const leasesPerOperationMax = 1000;
 const pageMaxLeases = 10_000;
 /** Estimated memory of a lease, including the deadline that the leader tracks. */
-const leaseBytes = 400;
+const leaseBytes = 520;
 
 const numbers = list(count(), { max: leasesPerOperationMax });
 
@@ -65,6 +67,19 @@ const expire = operation({
     };
   },
   text: ({ leases }) => `EXPIRE ${leases.map(({ lease }) => lease).join(' ')}`,
+});
+
+/** Advances log time, and records the keep-alives that a later leader must honour. */
+const checkpoint = operation({
+  code: 4,
+  since: checkpointLevel,
+  takes: { keptAlive: numbers },
+  gives: {},
+  apply: (draft, { keptAlive }) => {
+    checkpointLeases(draft, keptAlive);
+    return {};
+  },
+  text: ({ keptAlive }) => ['CHECKPOINT', ...keptAlive].join(' '),
 });
 
 const alive = condition({
@@ -118,8 +133,8 @@ const get = query({
 });
 
 /**
- * Each lease has its full time again. The leader answers: deadlines are its own affair, and no part
- * of the state. `ttlMs` is 0 for a lease that is over.
+ * Each lease has its full time again. Only the leader answers, because it tracks the exact
+ * deadlines. `ttlMs` is 0 for a lease that is over.
  */
 const keepAlive = query({
   takes: { leases: numbers },
@@ -134,7 +149,7 @@ const keepAlive = query({
 export const leases = machine(leasesSlot, {
   code: 3,
   since: 1,
-  operations: { grant, revoke, expire },
+  operations: { grant, revoke, expire, checkpoint },
   conditions: { alive },
   queries: { list: page, get, keepAlive },
   due: nothingDue,
@@ -148,10 +163,27 @@ export const leases = machine(leasesSlot, {
           rows.map(({ lease, ...value }) => [leaseKey(lease), value] as const),
         ),
     }),
+    // Both are empty before the first checkpoint, so older members can read the snapshot.
+    deadlines: kept({
+      row: fields({ lease: count(), atMs: count() }),
+      *capture(deadlines: LeasesState['deadlines']) {
+        for (const [key, { atMs }] of deadlines.entries()) yield { lease: leaseOfKey(key), atMs };
+      },
+      restore: rows =>
+        PersistentMap.fromSorted(
+          rows.map(({ lease, atMs }) => [leaseKey(lease), { atMs }] as const),
+        ),
+    }),
+    firstCheckpointMs: kept({
+      row: count(),
+      capture: (atMs: number | undefined) => (atMs === undefined ? [] : [atMs]),
+      restore: rows => rows.at(-1),
+    }),
   },
   changes: undefined,
   // Their numbers come from the counter of the whole state, which is raised for all.
-  raised: state => state,
+  // Deadlines are dropped, because the backup lacks later keep-alives.
+  raised: ({ granted }) => ({ ...leasesSlot.create(), granted }),
   memoryBytes: ({ granted }) => granted.size * leaseBytes,
   figures: ({ granted }) => ({ leases: granted.size }),
 });

@@ -57,7 +57,7 @@ export function upgraded(old: OldState, index: number): Upgraded {
         attached: attachedOf(keys),
         liveBytes: sumKeyBytes(keys.entries()),
       },
-      [leasesSlot.name]: { granted },
+      [leasesSlot.name]: { ...leasesSlot.create(), granted },
     },
     idempotency: {
       maxBytes,

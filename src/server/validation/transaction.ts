@@ -56,6 +56,7 @@ function validateOperation(operation: Operation): Violation {
     // These carry the leader's clock, configuration or failure detection.
     case 'keys.limit':
     case 'jobs.limit':
+    case 'leases.checkpoint':
     case 'leases.expire':
     case 'schedules.fire':
     case 'services.renew':

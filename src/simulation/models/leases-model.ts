@@ -1,3 +1,4 @@
+import { keepAliveMarginMs } from '../../machines/leases/lease-table.ts';
 import type { Random } from '../random.ts';
 import type { Known, MachineModel } from './model.ts';
 import { ModelAborted, type ModelDraft, withKey } from './model-draft.ts';
@@ -7,12 +8,38 @@ export type LeaseData = {
   readonly isPrivate: boolean;
   readonly renewals: number;
 };
-type LeasesData = { readonly granted: ReadonlyMap<number, LeaseData> };
+type LeasesData = {
+  readonly granted: ReadonlyMap<number, LeaseData>;
+  /** Replicated deadlines in log time; undefined before the first checkpoint. */
+  readonly deadlines?: ReadonlyMap<number, number>;
+};
+
+export const readDeadlines = (draft: ModelDraft): LeasesData['deadlines'] =>
+  draft.get<LeasesData>('leases').deadlines;
+
+function checkpoint(draft: ModelDraft, keptAlive: readonly number[]): void {
+  const deadlines = new Map(readDeadlines(draft));
+  for (const [lease, { ttlMs }] of grantedIn(draft)) {
+    if (keptAlive.includes(lease)) deadlines.set(lease, draft.at.nowMs + ttlMs + keepAliveMarginMs);
+    else if (!deadlines.has(lease)) deadlines.set(lease, draft.at.nowMs + ttlMs);
+  }
+  draft.change<LeasesData>('leases', { deadlines });
+}
+
+function updateDeadline(draft: ModelDraft, lease: number, value: LeaseData | undefined): void {
+  const deadlines = readDeadlines(draft);
+  if (deadlines === undefined) return;
+  const isShortened = (value?.ttlMs ?? 0) < (grantedIn(draft).get(lease)?.ttlMs ?? 0);
+  const previousMs = isShortened ? 0 : (deadlines.get(lease) ?? 0);
+  const deadlineMs = value && Math.max(previousMs, draft.at.nowMs + value.ttlMs);
+  draft.change<LeasesData>('leases', { deadlines: withKey(deadlines, lease, deadlineMs) });
+}
 
 export const grantedIn = (draft: ModelDraft): ReadonlyMap<number, LeaseData> =>
   draft.get<LeasesData>('leases').granted;
 
 function put(draft: ModelDraft, lease: number, value: LeaseData | undefined): void {
+  updateDeadline(draft, lease, value);
   draft.change<LeasesData>('leases', { granted: withKey(grantedIn(draft), lease, value) });
 }
 
@@ -71,6 +98,10 @@ export const leasesModel: MachineModel<'leases'> = {
   operations: {
     'leases.grant': (draft, { ttlMs }) => ({ lease: grantIn(draft, ttlMs, false), ttlMs }),
     'leases.revoke': (draft, { leases }) => ({ ended: endIn(draft, leases) }),
+    'leases.checkpoint': (draft, { keptAlive }) => {
+      checkpoint(draft, keptAlive);
+      return {};
+    },
     'leases.expire': (draft, { leases }) => {
       const granted = grantedIn(draft);
       const meant = leases.filter(one => granted.get(one.lease)?.renewals === one.renewals);

@@ -119,7 +119,7 @@ function end(draft: Draft, limit: number): number {
 /** Counters that nobody has counted for a minute go by themselves. */
 export const counters = machine(countersSlot, {
   code: 7,
-  since: 4,
+  since: 5,
   operations: { add },
   conditions: { atLeast },
   queries: { get },

@@ -3,6 +3,7 @@ import { brokenCase } from '../../fixtures/cases.ts';
 import { admissionCases } from '../../host/admission-cases.ts';
 import { expiryCases } from '../../host/expiry-cases.ts';
 import { jobDispatcherCases } from '../../host/job-dispatcher-cases.ts';
+import { leaseCheckpointCases } from '../../host/lease-checkpoint-cases.ts';
 import { leaseKeeperCases } from '../../host/lease-keeper-cases.ts';
 import { leaseReadCases } from '../../host/lease-read-cases.ts';
 import { levelCases } from '../../host/level-cases.ts';
@@ -13,6 +14,11 @@ import type { Checker } from '../checkers.ts';
 /** What a server does beside the core. */
 export const checkers: readonly Checker[] = [
   { name: 'reads by lease', rooms: ['host'], run: () => brokenCase(leaseReadCases) },
+  {
+    name: 'lease checkpoints',
+    rooms: ['host', 'machines'],
+    run: () => brokenCase(leaseCheckpointCases),
+  },
   { name: 'agents', rooms: ['agent'], run: () => brokenCase(agentCases) },
   {
     name: 'what a leader counts and decides alone',
