@@ -1,5 +1,6 @@
 import { compareConfigIds } from '../consensus/position.ts';
 import type { Config } from '../consensus/types.ts';
+import { ClusterError } from '../errors/cluster-error.ts';
 import type { ClusterClient, ServerDescription } from './cluster-client.ts';
 import { type Judgement, judgeHealth } from './health.ts';
 import { type MemberView, memberView } from './member-view.ts';
@@ -35,10 +36,14 @@ export async function viewCluster(
   client: ClusterClient,
   options: { readonly wantsQueues?: boolean } = {},
 ): Promise<ClusterView> {
+  const legacy: string[] = [];
   const describeAll = (servers: readonly ServerAddress[]) =>
     Promise.all(
       servers.map(({ id }) =>
-        client.describe(id, describeTimeoutMs, options).catch(() => undefined),
+        client.describe(id, describeTimeoutMs, options).catch((error: unknown) => {
+          if (isLegacyRejection(error)) legacy.push(id);
+          return undefined;
+        }),
       ),
     );
   const known = client.servers;
@@ -47,8 +52,16 @@ export async function viewCluster(
   const discovered = client.servers.filter(({ id }) => !known.some(server => server.id === id));
   answers.push(...(await describeAll(discovered)));
   const descriptions = answers.flatMap(answer => (answer === undefined ? [] : [answer]));
-  return joinViews(client.servers, descriptions);
+  const view = joinViews(client.servers, descriptions);
+  if (view.leader !== undefined || legacy.length === 0) return view;
+  const names = legacy.sort().join(', ');
+  const reason = `the cluster is being upgraded: waiting for ${names}, still running version 0.1`;
+  return { ...view, reason, hasUpgradeOutage: true };
 }
+
+/** A 0.1 server rejects newer clients without stating its version. Only 0.1 uses this wording. */
+const isLegacyRejection = (error: unknown): boolean =>
+  error instanceof ClusterError && error.message.startsWith('this is cluster "');
 
 /** What the servers say together of themselves and each other. */
 export function joinViews(
