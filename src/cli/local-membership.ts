@@ -162,7 +162,7 @@ export class LocalMembership {
   #failure(reason: string): StartupError {
     const { path, dataRoot } = this.#options.configuration;
     return new StartupError(
-      `cannot match the membership to ${path}: ${reason}. See the logs in ${join(dataRoot, 'logs')}`,
+      `cannot match the membership to ${path}: ${reason}. See ${join(dataRoot, 'logs')}`,
     );
   }
 }

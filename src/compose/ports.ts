@@ -26,7 +26,7 @@ const range = z
 
 const protocol = z.literal('tcp', { error: 'expected "tcp": nothing else is passed on' });
 const shortPattern =
-  /^(?:(?:(?<host>\[[^\]]+\]|[^:]*|[\da-fA-F]*:[\da-fA-F]*:[\da-fA-F:.]*):)?(?<published>[\d-]*):)?(?<target>[\d-]+)$/;
+  /^(?:(?:(?<host>\[[^\]]+\]|[^:]*|\w*:\w*:[\w:.]*):)?(?<published>[\d-]*):)?(?<target>[\d-]+)$/;
 
 /** `127.0.0.1:8080:80/tcp`, of which all but the last port may be missing. */
 function longPort(short: string): object | undefined {

@@ -21,7 +21,7 @@ export function assertReady(view: ClusterView, ownServer: string | undefined): v
   }
   if (own.fact?.role === 'fresh') {
     const detail = `the data directory of ${ownServer} is not part of the cluster`;
-    const hint = `If its previous directory is lost, run "gossip-raft member replace ${ownServer}".`;
+    const hint = `If its old directory is lost, run "gossip-raft member replace ${ownServer}".`;
     throw new RequestProblem('notMember', detail, hint);
   }
 }

@@ -15,7 +15,7 @@ export const handMutants: readonly Mutant[] = [
   ),
   handMutant(
     'localhost and 127.0.0.1 with one port are two places',
-    inFile('config/cluster-configuration.ts', "host === 'localhost' ? '127.0.0.1' : ", ''),
+    inFile('config/cluster-configuration.ts', 'canonicalHost(host)', 'host'),
   ),
   handMutant(
     'the records tell of a leader that still waits for the lease of another one',
