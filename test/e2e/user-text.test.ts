@@ -39,7 +39,8 @@ test.serial('only an explicit request deletes all keys, in every interface', asy
   for (const selector of ['', ',"prefix":""', ',"key":""', ',"prefix":null', ',"start":""']) {
     const body = `{"then":[{"op":"delete"${selector}}]}`;
     const headers = { 'content-type': 'application/json' };
-    t.is((await cluster.send('POST', '/v1/txn', body, headers)).status, 400, body);
+    const response = await cluster.send('POST', '/v1/txn', body, headers);
+    t.like(JSON.parse(response.body), { outcome: 'rejected' }, body);
   }
   await t.throwsAsync(cli('kv', 'DEL', '--prefix', ''), { code: 2 });
   t.is(await keys.deleteRange({ prefix: 'cache/' }), 1);
