@@ -2,7 +2,7 @@ import type { WatchName } from '../machines/machines.ts';
 import { encodeFilter } from '../machines/query.ts';
 import type { ServerDirectory } from './server-directory.ts';
 import { WatchMultiplexer } from './watch-multiplexer.ts';
-import { type WatchControl, type WatchSpec, WatchStream } from './watch-stream.ts';
+import { GrpcWatchStream, type WatchControl, type WatchSpec } from './watch-stream.ts';
 
 export type WatchOptions<Name extends WatchName> = WatchSpec<Name> & {
   readonly directory: ServerDirectory;
@@ -38,7 +38,7 @@ const multiplexers = new WeakMap<ServerDirectory, WatchMultiplexer>();
 function getMultiplexer(directory: ServerDirectory): WatchMultiplexer {
   const existing = multiplexers.get(directory);
   if (existing !== undefined) return existing;
-  const multiplexer = new WatchMultiplexer(spec => new WatchStream({ ...spec, directory }));
+  const multiplexer = new WatchMultiplexer(spec => new GrpcWatchStream({ ...spec, directory }));
   multiplexers.set(directory, multiplexer);
   directory.keep(multiplexer);
   return multiplexer;

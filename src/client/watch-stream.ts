@@ -47,7 +47,7 @@ const silenceMs = 5000;
  * A watch over the whole cluster: when its server dies or falls silent, it goes on at the next one,
  * behind the last place that was told. So nothing is missed and nothing is told twice.
  */
-export class WatchStream<Name extends WatchName> {
+export class GrpcWatchStream<Name extends WatchName> {
   readonly #options: StreamOptions<Name>;
   #through: number | undefined;
   #place: number;
