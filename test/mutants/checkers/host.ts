@@ -7,12 +7,14 @@ import { leaseCheckpointCases } from '../../host/lease-checkpoint-cases.ts';
 import { leaseKeeperCases } from '../../host/lease-keeper-cases.ts';
 import { leaseReadCases } from '../../host/lease-read-cases.ts';
 import { levelCases } from '../../host/level-cases.ts';
+import { quotaManagerCases } from '../../host/quota-manager-cases.ts';
 import { schedulerCases } from '../../host/scheduler-cases.ts';
 import { upgradingCases } from '../../host/upgrading-cases.ts';
 import type { Checker } from '../checkers.ts';
 
 /** What a server does beside the core. */
 export const checkers: readonly Checker[] = [
+  { name: 'choice of the quota', rooms: ['host'], run: () => brokenCase(quotaManagerCases) },
   { name: 'reads by lease', rooms: ['host'], run: () => brokenCase(leaseReadCases) },
   {
     name: 'lease checkpoints',
