@@ -84,9 +84,9 @@ async function checkQueries(): Promise<void> {
 }
 
 async function checkAcks(): Promise<void> {
+  const subscribers: AckSubscriber[] = [];
   const subscribe = (_: number, subscriber: AckSubscriber) => {
-    for (const place of [-1, 0])
-      subscriber.acknowledged({ result: { type: 'aborted', place, reason: '' } } as never);
+    subscribers.push(subscriber);
     return () => undefined;
   };
   const { replies, close } = invoke<AckEntriesReply>(
@@ -94,8 +94,15 @@ async function checkAcks(): Promise<void> {
     { requests: { subscribe } },
     { sessionId: 1 },
   );
-  await Promise.resolve();
-  close();
+  try {
+    for (const place of [-1, 0]) {
+      const ack = { result: { type: 'aborted', place, reason: '' } };
+      assert.doesNotThrow(() => subscribers[0]?.acknowledged(ack as never));
+    }
+    await Promise.resolve();
+  } finally {
+    close();
+  }
   assert.deepEqual(
     replies.at(-1)?.acks?.map(({ result }) => result?.length === 0),
     [true, false],
