@@ -59,3 +59,5 @@ export const jobDurationBoundsMs: readonly number[] = [
 
 /** Node.js runs a timer that is longer at once: after 24.8 days. */
 export const timerMaxMs = 2 ** 31 - 1;
+
+export const levelMax = 10;

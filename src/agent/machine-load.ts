@@ -1,7 +1,6 @@
 import { readFileSync } from 'node:fs';
 import { availableParallelism, totalmem } from 'node:os';
-import { levelMax } from '../machines/services/node.ts';
-import { mebibyte } from '../words.ts';
+import { levelMax, mebibyte } from '../words.ts';
 
 /* How busy this machine is. */
 

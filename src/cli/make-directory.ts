@@ -1,10 +1,10 @@
 import { existsSync, readdirSync, rmdirSync, statSync } from 'node:fs';
 import type { Config, DirectoryId } from '../consensus/types.ts';
 import { StartupError } from '../errors/startup-error.ts';
+import type { ArchivedBatch } from '../formats/journal-batch.ts';
 import { floorBeyond, raisedState } from '../machines/frame/raised-state.ts';
 import type { ReplicatedState } from '../machines/frame/replicated-state.ts';
 import { captureState } from '../machines/frame/state-records.ts';
-import type { ArchivedBatch } from '../storage/archive-file.ts';
 import { createDataDirectory, openDataDirectory } from '../storage/data-directory.ts';
 import { lockDirectory } from '../storage/directory-lock.ts';
 import { nodeFileSystem } from '../storage/file-system.ts';

@@ -1,6 +1,6 @@
+import { answerTo } from '../api/core/operation-result.ts';
 import type { ClusterClient } from '../client/cluster-client.ts';
 import { abortProblem } from '../gateway/abort-problem.ts';
-import { answerTo } from '../gateway/transact.ts';
 import type { Operation } from '../machines/machines.ts';
 import { only, type TransactionResult } from '../machines/transaction.ts';
 import { commandTimeoutMs } from './with-client.ts';

@@ -2,6 +2,7 @@ import { statSync } from 'node:fs';
 import { join } from 'node:path';
 import type { Entry } from '../consensus/types.ts';
 import { StartupError } from '../errors/startup-error.ts';
+import type { ArchivedBatch } from '../formats/journal-batch.ts';
 import {
   batchesFrom,
   firstKeptSeq,
@@ -13,7 +14,6 @@ import { findOldPlaces } from '../host/upgrading.ts';
 import { applyEntry, UnreadableEntry, upgrade } from '../machines/frame/replicated-state.ts';
 import { type LoadedState, loadState } from '../server/load-state.ts';
 import { processTimers } from '../server/real-world.ts';
-import type { ArchivedBatch } from '../storage/archive-file.ts';
 import { type LogFile, nodeFileSystem } from '../storage/file-system.ts';
 import { isPendingInstall } from '../storage/install-state.ts';
 import { JournalArchive } from '../storage/journal-archive.ts';

@@ -5,7 +5,7 @@ import { encode } from '../codec/shape.ts';
 import { ClusterError } from '../errors/cluster-error.ts';
 import { idOf } from '../machines/jobs/job.ts';
 import { type TakerWanting, takerShape } from '../machines/jobs/working.ts';
-import type { QueryAnswer } from '../machines/machines.ts';
+import type { ClaimedJob, QueryAnswer } from '../machines/machines.ts';
 import { decodeAnswer } from '../machines/query.ts';
 import { only } from '../machines/transaction.ts';
 import { closedError } from './absence.ts';
@@ -13,7 +13,6 @@ import type { ClusterClient } from './cluster-client.ts';
 import { understood } from './understood.ts';
 import type { WorkStream } from './work-stream.ts';
 
-export type ClaimedJob = QueryAnswer<'jobs.claimed'>['jobs'][number];
 /** What a worker has got; nothing, when there was nothing for it in time. */
 export type Claim = readonly ClaimedJob[];
 

@@ -1,3 +1,4 @@
+import { answerTo } from '../api/core/operation-result.ts';
 import { only } from '../machines/transaction.ts';
 import { abortProblem } from './abort-problem.ts';
 import type { GatewayContext } from './context.ts';
@@ -6,7 +7,7 @@ import { addedJobs } from './job-body.ts';
 import type { PostedJobs } from './posted-jobs.ts';
 import type { RequestProblem } from './problem.ts';
 import type { Sending } from './route.ts';
-import { answerTo, send } from './transact.ts';
+import { send } from './transact.ts';
 
 /** Adds all of the jobs or none, and tells what has become of each. */
 export async function addJobs(

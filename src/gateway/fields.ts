@@ -44,3 +44,5 @@ export const seconds = () =>
 
 export const textOf = <Value>(parse: (text: string) => Value | undefined, expectation: string) =>
   read(parse, expectation);
+
+export const hasHalfCharacter = (text: string): boolean => !text.isWellFormed();

@@ -1,10 +1,9 @@
-import type { ClaimedJob } from '../client/job-claims.ts';
 import { type ByteString, textOf } from '../codec/byte-string.ts';
 import { readStoredJson } from '../codec/stored-json.ts';
 import { dateMaxMs } from '../machines/input-rules.ts';
 import type { NewJob } from '../machines/jobs/adding.ts';
 import { type Attempt, idOf } from '../machines/jobs/job.ts';
-import type { Answer, QueryAnswer } from '../machines/machines.ts';
+import type { Answer, ClaimedJob, QueryAnswer } from '../machines/machines.ts';
 import { rulesBody } from './job-rules.ts';
 
 /* Jobs as they are told. What people have posted with them stands there as they wrote it. */

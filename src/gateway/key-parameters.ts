@@ -6,7 +6,7 @@ import { keyMaxBytes } from '../machines/keys/item.ts';
 import { endOfStoredKey, isLongMigratedKey } from '../machines/keys/migrated-key.ts';
 import { isReserved } from '../machines/keys/reserved.ts';
 import type { Condition, Operation } from '../machines/machines.ts';
-import { textOf, wholeNumber } from './fields.ts';
+import { hasHalfCharacter, textOf, wholeNumber } from './fields.ts';
 import { RequestProblem } from './problem.ts';
 
 const consistencyNames = ['lease', 'quorum', 'bounded', 'local'] as const;
@@ -40,8 +40,6 @@ function problemOfKey(text: string): string | undefined {
   const { length } = utf8BytesOf(text);
   return length <= keyMaxBytes ? undefined : `the key has ${length} bytes`;
 }
-
-export const hasHalfCharacter = (text: string): boolean => !text.isWellFormed();
 
 const keyText = (use: 'write' | 'lookup' | 'range') =>
   z.string().transform((text, context): ByteString => {

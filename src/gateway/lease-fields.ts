@@ -1,7 +1,7 @@
 import { z } from 'zod';
 import { lockNameMaxLength } from '../machines/input-rules.ts';
 import { ttlMaxMs } from '../machines/leases/lease-table.ts';
-import { hasHalfCharacter } from './key-parameters.ts';
+import { hasHalfCharacter } from './fields.ts';
 
 /* Fields of bodies that tell of leases and locks. */
 

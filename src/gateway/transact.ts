@@ -1,5 +1,5 @@
+import { type AnswerTo, answerTo } from '../api/core/operation-result.ts';
 import type { TransactAnswer } from '../client/cluster-client.ts';
-import { ClusterError } from '../errors/cluster-error.ts';
 import type { Answer, Operation } from '../machines/machines.ts';
 import { only, type Transaction } from '../machines/transaction.ts';
 import { abortProblem } from './abort-problem.ts';
@@ -15,7 +15,6 @@ export type Done = {
   readonly term: number;
   readonly index: number;
 };
-type AnswerTo<Op extends Operation['op']> = Extract<Answer, { readonly op: Op }>;
 
 /** What is written, through the log. Throws a problem when it cannot be done. */
 export async function transact(
@@ -61,15 +60,6 @@ export async function operate<Op extends Operation['op']>(
   const transaction = only(operation);
   const done = await transact(ctx, context, transaction, sending);
   return { answer: answerTo(operation.op, done.answers[0]), ...done };
-}
-
-/** Every operation is answered under its own name. */
-export function answerTo<Op extends Operation['op']>(
-  op: Op,
-  answer: Answer | undefined,
-): AnswerTo<Op> {
-  if (answer?.op === op) return answer as AnswerTo<Op>;
-  throw new ClusterError('notUnderstood', `a server has not answered to ${op}`);
 }
 
 /** The revision of the keys after all of it; undefined when they had no part in it. */

@@ -1,8 +1,8 @@
+import { answerTo } from '../api/core/operation-result.ts';
 import type { Item } from '../machines/keys/item.ts';
 import type { Answer } from '../machines/machines.ts';
 import { itemBody, valueBody, versionsBody } from './item-body.ts';
 import { addedJobs } from './job-body.ts';
-import { answerTo } from './transact.ts';
 import type { OperationBody } from './transaction-shape.ts';
 
 /** What became of an operation, in the words in which it was asked for. */

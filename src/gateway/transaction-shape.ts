@@ -3,8 +3,9 @@ import { ttlMaxMs } from '../machines/leases/lease-table.ts';
 import { leasesPerOperationMax } from '../machines/leases/leases.ts';
 import { operationsMax } from '../machines/transaction.ts';
 import { contentType } from './content-type.ts';
+import { hasHalfCharacter } from './fields.ts';
 import { anyJson, jobId, jobToken } from './job-fields.ts';
-import { hasHalfCharacter, lockName as lock } from './key-parameters.ts';
+import { lockName as lock } from './key-parameters.ts';
 import {
   holder,
   lease,

@@ -1,12 +1,12 @@
 import { readStoredBatch } from '../codec/stored-json.ts';
 import type { Entry, LogIndex } from '../consensus/types.ts';
+import type { ArchivedBatch } from '../formats/journal-batch.ts';
 import { type Command, decodeCommand } from '../machines/frame/command.ts';
 import type { ReplicatedState } from '../machines/frame/replicated-state.ts';
 import { type JournalState, journalSlot } from '../machines/journal/journal.ts';
 import type { JournalPlace } from '../machines/journal/place-table.ts';
 import { oldAppend } from '../machines/legacy/old-appends.ts';
 import { isOldCommand } from '../machines/legacy/old-command.ts';
-import type { ArchivedBatch } from '../storage/archive-file.ts';
 import type { LogStore } from '../storage/log-store.ts';
 import { mebibyte } from '../words.ts';
 import type { Archive, Timers } from './surroundings.ts';

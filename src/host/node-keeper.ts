@@ -1,8 +1,9 @@
 import type { Fact, NodeId } from '../consensus/types.ts';
 import { encodeCommand } from '../machines/frame/command.ts';
-import { levelMax, type NodeStanding } from '../machines/services/node.ts';
+import type { NodeStanding } from '../machines/services/node.ts';
 import { services } from '../machines/services/services.ts';
 import { type ServicesState, servicesSlot } from '../machines/services/state.ts';
+import { levelMax } from '../words.ts';
 import type { HostContext } from './host-context.ts';
 import { noteOf, standingIn } from './node-standing.ts';
 

@@ -8,8 +8,8 @@ import type {
   WallMs,
 } from '../consensus/types.ts';
 import type { ClusterEvent } from '../events/cluster-event.ts';
+import type { ArchivedBatch } from '../formats/journal-batch.ts';
 import type { AppliedItem, ReplicatedState } from '../machines/frame/replicated-state.ts';
-import type { ArchivedBatch } from '../storage/archive-file.ts';
 import type { Retention } from '../storage/journal-archive.ts';
 import type { LogStore } from '../storage/log-store.ts';
 import type { LogIndex } from '../words.ts';

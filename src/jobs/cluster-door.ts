@@ -1,3 +1,4 @@
+import { answerTo } from '../api/core/operation-result.ts';
 import type { ClusterClient } from '../client/cluster-client.ts';
 import { JobClaims } from '../client/job-claims.ts';
 import { type FoundJob, RestingJobs } from '../client/resting-jobs.ts';
@@ -15,7 +16,6 @@ import {
   type WrittenSettings,
 } from '../gateway/queue-settings.ts';
 import { shapedBy } from '../gateway/shaped-by.ts';
-import { answerTo } from '../gateway/transact.ts';
 import { jobWords } from '../gateway/watch-words.ts';
 import { type Said, wordOf } from '../gateway/worker-words.ts';
 import { writtenValue } from '../gateway/written-json.ts';

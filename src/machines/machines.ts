@@ -85,3 +85,5 @@ export type Condition = ConditionsOf<Listed>;
 
 /** In the order of their names, on every server: what one does may be seen by those behind it. */
 export const machines: readonly Machine[] = Object.values(list);
+
+export type ClaimedJob = QueryAnswer<'jobs.claimed'>['jobs'][number];

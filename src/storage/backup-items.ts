@@ -1,8 +1,8 @@
 import { crc32 } from 'node:zlib';
 import { asBuffer } from '../codec/byte-string.ts';
+import { type ArchivedBatch, batchOf, headerOf } from '../formats/journal-batch.ts';
 import { keysIn } from '../machines/frame/state-records.ts';
 import { mebibyte } from '../words.ts';
-import { type ArchivedBatch, batchOf, headerOf } from './archive-file.ts';
 
 /*
  * What a backup consists of, on its way and in its file: records of the state and batches of posted

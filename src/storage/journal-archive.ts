@@ -1,13 +1,8 @@
 import { basename, join } from 'node:path';
 import { isDeepStrictEqual } from 'node:util';
+import { type ArchivedBatch, headerOf } from '../formats/journal-batch.ts';
 import { mebibyte } from '../words.ts';
-import {
-  type ArchivedBatch,
-  type ArchiveFile,
-  archiveMagic,
-  batchesIn,
-  headerOf,
-} from './archive-file.ts';
+import { type ArchiveFile, archiveMagic, batchesIn } from './archive-file.ts';
 import {
   type ArchiveFloorStore,
   floorOf,

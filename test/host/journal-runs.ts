@@ -1,5 +1,6 @@
 import { utf8BytesOf } from '../../src/codec/byte-string.ts';
 import type { Entry, LogIndex, MonotonicMs, Term, WallMs } from '../../src/consensus/types.ts';
+import type { ArchivedBatch } from '../../src/formats/journal-batch.ts';
 import { Compactor } from '../../src/host/compactor.ts';
 import {
   archivable,
@@ -16,7 +17,6 @@ import { applyEntry, createReplicatedState } from '../../src/machines/frame/repl
 import { captureState, StateBuilder } from '../../src/machines/frame/state-records.ts';
 import type { Operation } from '../../src/machines/machines.ts';
 import { Random } from '../../src/simulation/random.ts';
-import type { ArchivedBatch } from '../../src/storage/archive-file.ts';
 import type { SeqRange } from '../../src/storage/archive-floor.ts';
 import { JournalArchive } from '../../src/storage/journal-archive.ts';
 import { MemoryStore } from '../../src/storage/memory-store.ts';

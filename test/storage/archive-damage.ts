@@ -1,5 +1,5 @@
+import type { ArchivedBatch } from '../../src/formats/journal-batch.ts';
 import { Random } from '../../src/simulation/random.ts';
-import type { ArchivedBatch } from '../../src/storage/archive-file.ts';
 import { DamagedFile } from '../../src/storage/frames.ts';
 import { JournalArchive } from '../../src/storage/journal-archive.ts';
 import { damagesOf } from './bit-flips.ts';

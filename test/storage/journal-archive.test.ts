@@ -1,6 +1,6 @@
 import test from 'ava';
+import type { ArchivedBatch } from '../../src/formats/journal-batch.ts';
 import { Random } from '../../src/simulation/random.ts';
-import type { ArchivedBatch } from '../../src/storage/archive-file.ts';
 import { DamagedFile } from '../../src/storage/frames.ts';
 import { JournalArchive } from '../../src/storage/journal-archive.ts';
 import {

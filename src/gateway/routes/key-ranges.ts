@@ -1,4 +1,5 @@
 import { z } from 'zod';
+import { answerTo } from '../../api/core/operation-result.ts';
 import { type KeyRangeQuery, keyRange } from '../../machines/keys/key-range.ts';
 import { jsonBody } from '../bodies.ts';
 import { flag, textOf, wholeNumber } from '../fields.ts';
@@ -14,7 +15,7 @@ import {
 import { boundsOf, checkRange, rangeFields } from '../key-range.ts';
 import { describeRead } from '../read-headers.ts';
 import { type Route, route } from '../route.ts';
-import { answerTo, operate, transact } from '../transact.ts';
+import { operate, transact } from '../transact.ts';
 
 const defaultLimit = 100;
 const limitMax = 10_000;

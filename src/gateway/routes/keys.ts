@@ -1,4 +1,5 @@
 import { z } from 'zod';
+import { answerTo } from '../../api/core/operation-result.ts';
 import { type ByteString, byteStringOf, bytesOf, textOf } from '../../codec/byte-string.ts';
 import { isContentType } from '../../machines/input-rules.ts';
 import type { Item } from '../../machines/keys/item.ts';
@@ -28,7 +29,7 @@ import { problemOfHold } from '../lease-fields.ts';
 import { RequestProblem } from '../problem.ts';
 import { describeRead } from '../read-headers.ts';
 import { type Route, route, type Sending } from '../route.ts';
-import { answerTo, type Done, transact } from '../transact.ts';
+import { type Done, transact } from '../transact.ts';
 
 const path = '/v1/kv/*key';
 /** It may have slashes of its own. */

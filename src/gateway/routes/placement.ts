@@ -1,6 +1,6 @@
 import { z } from 'zod';
-import { levelMax } from '../../machines/services/node.ts';
 import { noPolicyChange, type Policy } from '../../machines/services/state.ts';
+import { levelMax } from '../../words.ts';
 import { jsonBody } from '../bodies.ts';
 import { wholeFrom } from '../job-fields.ts';
 import { checkReadDemand, readDemandFields } from '../key-parameters.ts';

@@ -1,8 +1,8 @@
 import type { ValueOf } from '../../codec/shape.ts';
 import { count, fields, flag, list, optional, text } from '../../codec/shapes.ts';
+import { levelMax } from '../../words.ts';
 import { needsShape, nodeName, serviceName } from './unit.ts';
 
-export const levelMax = 10;
 /** All deployments together publish so many ports. */
 export const publishedMax = 500;
 

@@ -1,9 +1,10 @@
 import type { ValueOf } from '../../codec/shape.ts';
 import { byteString, count, fields, list, optional, text } from '../../codec/shapes.ts';
+import { levelMax } from '../../words.ts';
 import type { Slot } from '../draft.ts';
 import { PersistentMap } from '../persistent-map.ts';
 import type { Instance } from './instance.ts';
-import { levelMax, type ServiceNode } from './node.ts';
+import type { ServiceNode } from './node.ts';
 import { scores, weight, weightsShape } from './placement.ts';
 import { nodeName, serviceName, unitShape, unitsMax } from './unit.ts';
 

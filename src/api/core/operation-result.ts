@@ -1,0 +1,13 @@
+import { ClusterError } from '../../errors/cluster-error.ts';
+import type { Answer, Operation } from '../../machines/machines.ts';
+
+export type AnswerTo<Op extends Operation['op']> = Extract<Answer, { readonly op: Op }>;
+
+/** Every operation is answered under its own name. */
+export function answerTo<Op extends Operation['op']>(
+  op: Op,
+  answer: Answer | undefined,
+): AnswerTo<Op> {
+  if (answer?.op === op) return answer as AnswerTo<Op>;
+  throw new ClusterError('notUnderstood', `a server has not answered to ${op}`);
+}

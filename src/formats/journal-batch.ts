@@ -1,0 +1,32 @@
+const batchHeaderBytes = 40;
+
+/** Objects that were posted together, as a JSON array. */
+export type ArchivedBatch = {
+  /** Of the log entry. */
+  readonly index: number;
+  readonly term: number;
+  readonly wallMs: number;
+  readonly firstSeq: number;
+  readonly count: number;
+  readonly data: Uint8Array;
+};
+
+/** What stands before the data of a batch in a file. */
+export function headerOf({ index, term, wallMs, firstSeq, count }: ArchivedBatch): Buffer {
+  const header = Buffer.allocUnsafe(batchHeaderBytes);
+  header.writeDoubleLE(index, 0);
+  header.writeDoubleLE(term, 8);
+  header.writeDoubleLE(wallMs, 16);
+  header.writeDoubleLE(firstSeq, 24);
+  header.writeDoubleLE(count, 32);
+  return header;
+}
+
+export const batchOf = (frame: Buffer): ArchivedBatch => ({
+  index: frame.readDoubleLE(0),
+  term: frame.readDoubleLE(8),
+  wallMs: frame.readDoubleLE(16),
+  firstSeq: frame.readDoubleLE(24),
+  count: frame.readDoubleLE(32),
+  data: frame.subarray(batchHeaderBytes),
+});
