@@ -6,7 +6,11 @@ import { readdirSync, rmSync } from 'node:fs';
 import { build } from 'esbuild';
 
 const folder = 'dist';
-const threads = ['jobs/heart-thread', 'server/database-thread', 'simulation/seed-worker'];
+const threads = [
+  'sdk/jobs/lease-renewer-thread',
+  'server/mirrors/sqlite-thread',
+  'simulation/seed-worker',
+];
 
 const { metafile } = await build({
   entryPoints: ['cli/main', ...threads].map(name => `src/${name}.ts`),

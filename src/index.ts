@@ -3,15 +3,16 @@
  * the program that starts it, and is to be stopped by it. What talks to a cluster is in
  * `gossip-raft/client`.
  */
+
+export { InvalidArgumentError } from './common/errors/arguments.ts';
+export { StartupError } from './common/errors/startup-error.ts';
+export { version } from './common/platform/package.ts';
 export {
   type ClusterConfiguration,
   type ParsedConfiguration,
   parseConfiguration,
 } from './config/cluster-configuration.ts';
 export { type LoadedConfiguration, loadConfiguration } from './config/load-configuration.ts';
-export { InvalidArgumentError } from './errors/arguments.ts';
-export { StartupError } from './errors/startup-error.ts';
 export { type GatewayOptions, type RunningGateway, runGateway } from './gateway/run-gateway.ts';
-export { version } from './package.ts';
+export type { ServerOptions } from './server/core/server-options.ts';
 export { type RunningServer, runServer } from './server/run-server.ts';
-export type { ServerOptions } from './server/server-options.ts';

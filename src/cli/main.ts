@@ -1,12 +1,12 @@
 #!/usr/bin/env node
 import { Command, Option } from 'commander';
-import { StartupError } from '../errors/startup-error.ts';
-import { knownLevel } from '../machines/transaction.ts';
-import { version } from '../package.ts';
-import { checkPlatform } from './check-platform.ts';
-import { addEvaluateCommands } from './evaluation/program.ts';
-import { fail } from './fail.ts';
-import { addJobCommands } from './job-program.ts';
+import { StartupError } from '../common/errors/startup-error.ts';
+import { version } from '../common/platform/package.ts';
+import { knownLevel } from '../machines/runtime/transaction.ts';
+import { addJobCommands } from './jobs/commands.ts';
+import { addServiceCommands } from './services/commands.ts';
+import { checkPlatform } from './support/check-platform.ts';
+import { fail } from './support/fail.ts';
 import {
   allowedHostsOption,
   configOption,
@@ -17,8 +17,8 @@ import {
   unlistedAddressOption,
   wholeNumber,
   withSettings,
-} from './options.ts';
-import { addServiceCommands } from './service-program.ts';
+} from './support/options.ts';
+import { addEvaluateCommands } from './tools/evaluation/commands.ts';
 
 const portNumber = wholeNumber(0, 65_535);
 
@@ -57,7 +57,7 @@ program
   .addOption(hostOption())
   .addOption(allowedHostsOption())
   .action(async (name: string | undefined, options) => {
-    const { serve } = await import('./serve.ts');
+    const { serve } = await import('./run/server.ts');
     await serve({ ...options, name });
   });
 
@@ -66,7 +66,7 @@ program
   .description('run the services of a server, which starts it')
   .argument('<name>', 'the name of that server')
   .action(async (name: string) => {
-    const { runAgent } = await import('./agent.ts');
+    const { runAgent } = await import('./run/agent.ts');
     await runAgent(name);
   });
 
@@ -75,7 +75,7 @@ program
   .description('match the members of a single-machine cluster to its configuration')
   .addOption(configOption())
   .action(async options => {
-    const { reconcileLocal } = await import('./local-membership.ts');
+    const { reconcileLocal } = await import('./run/local-membership.ts');
     await reconcileLocal(options);
   });
 
@@ -91,7 +91,7 @@ program
   .addOption(dataOption().hideHelp())
   .addOption(recordsOption().hideHelp())
   .action(async (port: number, options) => {
-    const { serveClient } = await import('./serve-client.ts');
+    const { serveClient } = await import('./run/gateway.ts');
     await serveClient({ ...options, port });
   });
 
@@ -103,7 +103,7 @@ program
   .addOption(formatOption())
   .option('-p, --port <port>', 'port of the client server', portNumber, 8000)
   .action(async (options, command: Command) => {
-    const { runLocalCluster } = await import('./local-cluster.ts');
+    const { runLocalCluster } = await import('./run/dev.ts');
     const isGiven = (name: string): boolean => command.getOptionValueSource(name) !== 'default';
     await runLocalCluster({
       ...options,
@@ -120,7 +120,7 @@ program
   .allowUnknownOption()
   .addOption(configOption())
   .action(async (words: string[], options) => {
-    const { kv } = await import('./kv.ts');
+    const { kv } = await import('./kv/kv.ts');
     await kv(words, options);
   });
 
@@ -141,7 +141,7 @@ program
       .default(0),
   )
   .action(async (name: string, words: string[], options) => {
-    const { lock } = await import('./lock.ts');
+    const { lock } = await import('./kv/lock.ts');
     await lock(name, words, options);
   });
 
@@ -160,7 +160,7 @@ lease
   )
   .addOption(configOption())
   .action(async (seconds: number, options) => {
-    const { grantLease } = await import('./lease.ts');
+    const { grantLease } = await import('./kv/lease.ts');
     await grantLease(seconds, options);
   });
 lease
@@ -170,7 +170,7 @@ lease
   .option('--once', 'once, and no longer')
   .addOption(configOption())
   .action(async (leases: readonly number[], options) => {
-    const { keepLeases } = await import('./lease.ts');
+    const { keepLeases } = await import('./kv/lease.ts');
     await keepLeases(leases, options);
   });
 lease
@@ -179,7 +179,7 @@ lease
   .argument('<lease>', 'its number', wholeNumber(1))
   .addOption(configOption())
   .action(async (number: number, options) => {
-    const { showLease } = await import('./lease.ts');
+    const { showLease } = await import('./kv/lease.ts');
     await showLease(number, options);
   });
 lease
@@ -187,7 +187,7 @@ lease
   .description('all leases that are alive')
   .addOption(configOption())
   .action(async options => {
-    const { listLeases } = await import('./lease.ts');
+    const { listLeases } = await import('./kv/lease.ts');
     await listLeases(options);
   });
 lease
@@ -196,7 +196,7 @@ lease
   .argument('<leases...>', 'their numbers', leaseNumbers)
   .addOption(configOption())
   .action(async (leases: readonly number[], options) => {
-    const { revokeLeases } = await import('./lease.ts');
+    const { revokeLeases } = await import('./kv/lease.ts');
     await revokeLeases(leases, options);
   });
 
@@ -212,7 +212,7 @@ program
   .argument('[to]', 'the server that shall lead; the best one when not given')
   .addOption(configOption())
   .action(async (to: string | undefined, options) => {
-    const { transfer } = await import('./transfer.ts');
+    const { transfer } = await import('./cluster/transfer.ts');
     await transfer(to, options);
   });
 
@@ -228,7 +228,7 @@ member
   .description('the members, and what is on its way')
   .addOption(configOption())
   .action(async options => {
-    const { listMembers } = await import('./member.ts');
+    const { listMembers } = await import('./cluster/member.ts');
     await listMembers(options);
   });
 member
@@ -240,7 +240,7 @@ member
   .addOption(waitOption())
   .addOption(timeoutOption())
   .action(async (name: string, address: string | undefined, options) => {
-    const { addMember } = await import('./member.ts');
+    const { addMember } = await import('./cluster/member.ts');
     await addMember(name, address, options);
   });
 member
@@ -251,7 +251,7 @@ member
   .addOption(waitOption())
   .addOption(timeoutOption())
   .action(async (name: string, options) => {
-    const { removeMember } = await import('./member.ts');
+    const { removeMember } = await import('./cluster/member.ts');
     await removeMember(name, options);
   });
 member
@@ -265,7 +265,7 @@ member
   .addOption(waitOption())
   .addOption(timeoutOption())
   .action(async (name: string, options) => {
-    const { replaceMember } = await import('./member.ts');
+    const { replaceMember } = await import('./cluster/member.ts');
     await replaceMember(name, options);
   });
 
@@ -275,7 +275,7 @@ program
   .argument('<file>', 'the file; it must not be there yet')
   .addOption(configOption())
   .action(async (file: string, options) => {
-    const { backup } = await import('./backup.ts');
+    const { backup } = await import('./backup/backup.ts');
     await backup(file, options);
   });
 
@@ -290,12 +290,12 @@ program
   .action(async (file: string | undefined, options) => {
     if (options.fromText !== undefined) {
       if (file !== undefined) throw new StartupError('name a backup or --from-text, not both');
-      const { restoreText } = await import('./restore-text.ts');
+      const { restoreText } = await import('./backup/restore-text.ts');
       await restoreText(options.fromText, options);
       return;
     }
     if (file === undefined) throw new StartupError('name the backup: gossip-raft restore FILE');
-    const { restoreBackup } = await import('./restore-backup.ts');
+    const { restoreBackup } = await import('./backup/restore-backup.ts');
     await restoreBackup(file, options);
   });
 
@@ -307,7 +307,7 @@ program
   .option('--yes', 'ask nothing')
   .addOption(configOption())
   .action(async (directory: string, options) => {
-    const { recover } = await import('./recover.ts');
+    const { recover } = await import('./backup/recover.ts');
     await recover(directory, options);
   });
 
@@ -317,7 +317,7 @@ program
   .argument('<directory>', 'the data directory of a server, such as data/n2')
   .argument('<file>', 'the file; it must not be there yet')
   .action(async (directory: string, file: string) => {
-    const { exportDirectory } = await import('./export-directory.ts');
+    const { exportDirectory } = await import('./backup/export-directory.ts');
     await exportDirectory(directory, file);
   });
 
@@ -329,7 +329,7 @@ program
   .argument('<files...>', 'one for each server, such as config1.xml')
   .addOption(configOption())
   .action(async (files: readonly string[], options) => {
-    const { importConfiguration } = await import('./import-configuration.ts');
+    const { importConfiguration } = await import('./cluster/import-configuration.ts');
     importConfiguration(files, options);
   });
 
@@ -338,7 +338,7 @@ program
   .description('who served, who led how often, and what was sent, as the logs of servers tell')
   .argument('<files...>', 'logs, such as data/logs/n0.log')
   .action(async (files: readonly string[]) => {
-    const { loganalyze } = await import('./loganalyze.ts');
+    const { loganalyze } = await import('./tools/loganalyze.ts');
     loganalyze(files);
   });
 
@@ -349,7 +349,7 @@ program
   .option('--from <seed>', 'the first one', wholeNumber(0), 1)
   .option('--seed <seed>', 'only this one, with everything that happens', wholeNumber(0))
   .action(async options => {
-    const { simulate } = await import('./simulate.ts');
+    const { simulate } = await import('./tools/simulate.ts');
     await simulate(options);
   });
 
@@ -370,7 +370,7 @@ program
   .option('--seconds <count>', 'how long', wholeNumber(1, 86_400), 10)
   .option('--warmup <seconds>', 'how long before that, unmeasured', wholeNumber(0, 86_400), 2)
   .action(async options => {
-    const { bench } = await import('./bench.ts');
+    const { bench } = await import('./tools/bench.ts');
     await bench(options);
   });
 

@@ -1,5 +1,5 @@
 import { z } from 'zod';
-import { hostRule, parseAddress, parseHost, problemOfAddress } from '../addresses.ts';
+import { hostRule, parseAddress, parseHost, problemOfAddress } from '../common/addresses.ts';
 
 /** A host name or IP address. IPv6 brackets are removed. */
 export const hostSchema = z.string({ error: 'expected a host name' }).transform((text, context) => {

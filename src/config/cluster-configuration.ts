@@ -1,8 +1,8 @@
 import { z } from 'zod';
-import { canonicalHost, formatAddress, isLoopback } from '../addresses.ts';
-import { leaseMaxMs, mebibyte } from '../words.ts';
+import { canonicalHost, formatAddress, isLoopback } from '../common/addresses.ts';
+import { serverName, serverNameRule } from '../common/server-name.ts';
+import { leaseMaxMs, mebibyte } from '../common/types.ts';
 import { expandAddress, hostSchema } from './address-schemas.ts';
-import { serverName, serverNameRule } from './server-name.ts';
 
 /** The shape of cluster-configuration.json. Everything but the nodes has a default. */
 

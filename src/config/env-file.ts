@@ -1,6 +1,6 @@
 import { readFileSync, statSync } from 'node:fs';
-import { StartupError } from '../errors/startup-error.ts';
-import { mebibyte } from '../words.ts';
+import { StartupError } from '../common/errors/startup-error.ts';
+import { mebibyte } from '../common/types.ts';
 import { placeAt } from './json-document.ts';
 
 /*

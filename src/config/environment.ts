@@ -1,8 +1,8 @@
 import { networkInterfaces } from 'node:os';
 import { dirname, join, resolve } from 'node:path';
-import { canonicalHost, parseHost } from '../addresses.ts';
-import { nearestName } from '../errors/nearest-name.ts';
-import { StartupError } from '../errors/startup-error.ts';
+import { canonicalHost, parseHost } from '../common/addresses.ts';
+import { nearestName } from '../common/errors/did-you-mean.ts';
+import { StartupError } from '../common/errors/startup-error.ts';
 import { type ClusterConfiguration, noWorkloads } from './cluster-configuration.ts';
 import { readEnvFile } from './env-file.ts';
 

@@ -1,5 +1,5 @@
 import { unwatchFile, watchFile } from 'node:fs';
-import { StartupError } from '../errors/startup-error.ts';
+import { StartupError } from '../common/errors/startup-error.ts';
 import { type LoadedConfiguration, loadConfiguration } from './load-configuration.ts';
 
 /** Looked at that often, not waited for: editors replace files, and not every disk tells of it. */

@@ -6,15 +6,15 @@ import {
   isWildcard,
   parseAddress,
   problemOfAddress,
-} from '../addresses.ts';
-import { nearestName, suggestion } from '../errors/nearest-name.ts';
-import { StartupError } from '../errors/startup-error.ts';
+} from '../common/addresses.ts';
+import { nearestName, suggestion } from '../common/errors/did-you-mean.ts';
+import { StartupError } from '../common/errors/startup-error.ts';
+import { serverName, serverNameRule } from '../common/server-name.ts';
 import {
   type ClusterConfiguration,
   parseConfiguration,
   type TimingValues,
 } from './cluster-configuration.ts';
-import { serverName, serverNameRule } from './server-name.ts';
 
 /*
  * The configuration files of the course project: one for each server, `ClusterConfig` with its id,

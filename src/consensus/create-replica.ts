@@ -1,10 +1,10 @@
-import { createLog, holds, type Log } from './log.ts';
-import { comparePositions, noPosition } from './position.ts';
-import { isMember } from './quorum.ts';
-import { nextBetween } from './random.ts';
-import { followMembers, never, type Replica } from './replica.ts';
-import type { LeaseDebts, Pulling, Recovery } from './replica-parts.ts';
-import { later } from './time.ts';
+import { createLog, holds, type Log } from './state/log.ts';
+import { comparePositions, noPosition } from './state/position.ts';
+import { isMember } from './state/quorum.ts';
+import { nextBetween } from './state/random.ts';
+import { followMembers, never, type Replica } from './state/replica.ts';
+import type { LeaseDebts, Pulling, Recovery } from './state/replica-state.ts';
+import { later } from './state/time.ts';
 import type {
   ConfigId,
   Identity,
@@ -15,7 +15,7 @@ import type {
   Remembered,
   Term,
   Timings,
-} from './types.ts';
+} from './state/types.ts';
 
 export type ReplicaOptions = {
   readonly identity: Identity;

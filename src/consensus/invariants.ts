@@ -1,10 +1,10 @@
-import { lastPosition, sizeOfAll, termAt } from './log.ts';
-import { comparePositions } from './position.ts';
-import type { Replica } from './replica.ts';
-import type { NodeId, Position, Role, Term } from './types.ts';
+import { lastPosition, sizeOfAll, termAt } from './state/log.ts';
+import { comparePositions } from './state/position.ts';
+import type { Replica } from './state/replica.ts';
+import type { NodeId, Position, Role, Term } from './state/types.ts';
 
 /* For those who judge a replica from outside: simulations look at its log, too. */
-export { holds, lastPosition, termAt } from './log.ts';
+export { holds, lastPosition, termAt } from './state/log.ts';
 
 /** What is true of every replica at every moment; the texts of those that are violated. */
 export function violationsOf(replica: Replica): string[] {

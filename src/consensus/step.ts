@@ -1,30 +1,34 @@
-import { unreachable } from '../assert.ts';
-import { onPersisted } from './appending.ts';
-import { adoptCommit, advanceApply, advanceCommit } from './commit.ts';
-import { envelopeFor, hearAgain, onEnvelope } from './envelope.ts';
-import { distrustHorizon, learnHorizon } from './freshness.ts';
-import { publish } from './gossip.ts';
-import { onConnected, onHeartbeat, onHeartbeatReply } from './heartbeat.ts';
-import { onCompacted, onSnapshotFetched } from './install-snapshot.ts';
-import { advanceTransfer, onTransferLeadership } from './leadership-transfer.ts';
-import { distrustLease, endDeferral } from './leases.ts';
-import { lastPosition } from './log.ts';
-import { haltOutdated } from './outdated.ts';
-import { onPropose } from './proposals.ts';
-import { onPullBatch, onPullRefused, openPull } from './pull-entries.ts';
-import { onRead, releaseReads, startReadRound } from './reads.ts';
-import { advanceMembership, onChangeMembers } from './reconfigure.ts';
-import { advanceRecovery, learnRecoveryTarget } from './recovery.ts';
-import { onConnectionRefused } from './refusal.ts';
-import type { Replica } from './replica.ts';
-import type { Peer } from './replica-parts.ts';
-import { confirmRounds } from './rounds.ts';
-import { onEntriesRead, onPullEntries, refuse, servePullers } from './serve-entries.ts';
-import { chooseSource, leaveIdleSource, mayPull } from './sync-source.ts';
+import { unreachable } from '../common/assert.ts';
+import { onConnectionRefused } from './election/connection-refused.ts';
+import { advanceTransfer, onTransferLeadership } from './election/leadership-transfer.ts';
+import { confirmRounds } from './election/rounds.ts';
+import { envelopeFor, hearAgain, onEnvelope } from './gossip/envelope.ts';
+import { publish } from './gossip/gossip.ts';
+import { onConnected, onHeartbeat, onHeartbeatReply } from './gossip/heartbeat.ts';
+import { advanceMembership, onChangeMembers } from './membership/reconfigure.ts';
+import { distrustHorizon, learnHorizon } from './reads/bounded-staleness.ts';
+import { distrustLease, endDeferral } from './reads/leader-lease.ts';
+import { onRead, releaseReads, startReadRound } from './reads/read-index.ts';
+import { advanceRecovery, learnRecoveryTarget } from './recovery/log-loss.ts';
+import { haltOutdated } from './recovery/rollback-detection.ts';
+import { onPersisted } from './replication/append.ts';
+import { adoptCommit, advanceApply, advanceCommit } from './replication/commit.ts';
+import { onCompacted, onSnapshotFetched } from './replication/install-snapshot.ts';
+import { onPropose } from './replication/proposals.ts';
+import { onPullBatch, onPullRefused, openPull } from './replication/pull-entries.ts';
+import { onEntriesRead, onPullEntries, refuse, servePullers } from './replication/serve-entries.ts';
+import { chooseSource, leaveIdleSource, mayPull } from './replication/sync-source.ts';
+import {
+  onUpdatePosition,
+  onUpdatePositionReply,
+  reportPositions,
+} from './replication/update-position.ts';
+import { lastPosition } from './state/log.ts';
+import type { Replica } from './state/replica.ts';
+import type { Peer } from './state/replica-state.ts';
+import { type Turn, tell } from './state/step-context.ts';
+import type { Effect, Event, Message, MonotonicMs } from './state/types.ts';
 import { onTick } from './tick.ts';
-import { type Turn, tell } from './turn.ts';
-import type { Effect, Event, Message, MonotonicMs } from './types.ts';
-import { onUpdatePosition, onUpdatePositionReply, reportPositions } from './update-position.ts';
 
 /**
  * Advances the protocol by one event. The same replica, event and time give the same effects. It

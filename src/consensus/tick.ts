@@ -1,22 +1,22 @@
-import { considerDeparture } from './departure.ts';
-import { requestVotes, startPreVote } from './election.ts';
-import { tryToFound } from './founding.ts';
-import { considerGivingUp } from './fruitless.ts';
-import { forgetSilentNewcomers, publish } from './gossip.ts';
-import { greet, reach } from './heartbeat.ts';
-import { abandonTransfer } from './leadership-transfer.ts';
-import { forgetLongerLease } from './leases.ts';
-import { lastPosition } from './log.ts';
-import { keepPullAlive } from './pull-entries.ts';
-import { considerHopelessness, noteCommit } from './recovery.ts';
-import { isLinkUp, mayVote, type Replica } from './replica.ts';
-import { checkQuorum, startRound } from './rounds.ts';
-import { nextNewsDeadline } from './serve-entries.ts';
-import { expireSupport } from './support.ts';
-import { reviewSource } from './sync-source.ts';
-import { later } from './time.ts';
-import { type Turn, tell } from './turn.ts';
-import type { MonotonicMs } from './types.ts';
+import { requestVotes, startPreVote } from './election/election.ts';
+import { abandonTransfer } from './election/leadership-transfer.ts';
+import { expireSupport } from './election/pre-vote.ts';
+import { checkQuorum, startRound } from './election/rounds.ts';
+import { considerGivingUp } from './election/stalled-leader.ts';
+import { forgetSilentNewcomers, publish } from './gossip/gossip.ts';
+import { greet, reach } from './gossip/heartbeat.ts';
+import { tryToFound } from './membership/bootstrap.ts';
+import { considerDeparture } from './membership/removal.ts';
+import { forgetLongerLease } from './reads/leader-lease.ts';
+import { considerHopelessness, noteCommit } from './recovery/log-loss.ts';
+import { keepPullAlive } from './replication/pull-entries.ts';
+import { nextNewsDeadline } from './replication/serve-entries.ts';
+import { reviewSource } from './replication/sync-source.ts';
+import { lastPosition } from './state/log.ts';
+import { isLinkUp, mayVote, type Replica } from './state/replica.ts';
+import { type Turn, tell } from './state/step-context.ts';
+import { later } from './state/time.ts';
+import type { MonotonicMs } from './state/types.ts';
 
 /** When `tick` is due next. */
 export function nextDeadline(replica: Replica): MonotonicMs {

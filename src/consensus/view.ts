@@ -1,21 +1,21 @@
-import { type Objection, objectionTo, type Sender } from './adoption.ts';
-import type { ClusterReference } from './cluster-identity.ts';
-import { describe, type ReplicaDescription } from './describe.ts';
-import { bareEnvelope } from './envelope.ts';
-import { horizonOf, staleMsOf } from './freshness.ts';
-import { isKnownOwner } from './gossip.ts';
+import { bareEnvelope } from './gossip/envelope.ts';
+import { isKnownOwner } from './gossip/gossip.ts';
+import { describe, type ReplicaDescription } from './gossip/own-fact.ts';
+import { isInstalled } from './membership/reconfigure.ts';
+import { type Objection, objectionTo, type Sender } from './membership/validate-config.ts';
+import { horizonOf, staleMsOf } from './reads/bounded-staleness.ts';
 import {
   beginLeaseRead,
   type LeaseRead,
   leaseReadRemainingMs,
   leaseRemainingMs,
-} from './leases.ts';
-import { positionAt } from './log.ts';
-import { isInstalled } from './reconfigure.ts';
-import { unnotedCommit } from './recovery.ts';
-import { clusterOf, type Replica } from './replica.ts';
-import type { Horizon } from './replica-parts.ts';
-import { currentStamp } from './stamps.ts';
+} from './reads/leader-lease.ts';
+import { unnotedCommit } from './recovery/log-loss.ts';
+import { currentStamp } from './replication/timestamps.ts';
+import type { ClusterReference } from './state/cluster-identity.ts';
+import { positionAt } from './state/log.ts';
+import { clusterOf, type Replica } from './state/replica.ts';
+import type { Horizon } from './state/replica-state.ts';
 import type {
   Config,
   Envelope,
@@ -29,7 +29,7 @@ import type {
   Term,
   Timings,
   WallMs,
-} from './types.ts';
+} from './state/types.ts';
 
 /**
  * What others may know of a replica: as of the moment at which it is asked, and without changing

@@ -1,12 +1,12 @@
 import type { RequestListener } from 'node:http';
 import Router from '@koa/router';
 import Koa from 'koa';
-import type { GatewayContext } from './context.ts';
-import { quickDoor } from './quick-door.ts';
-import { addRoutes, type Route } from './route.ts';
-import * as listed from './routes/list.ts';
-import { serveRequest } from './serve-request.ts';
-import { refuseUnknownPath } from './unknown-paths.ts';
+import type { GatewayContext } from './http/context.ts';
+import { quickDoor } from './http/fast-path.ts';
+import { refuseUnknownPath } from './http/not-found.ts';
+import { addRoutes, type Route } from './http/route.ts';
+import { serveRequest } from './http/serve-request.ts';
+import * as listed from './routes.ts';
 
 const takesAnyPath = ({ path }: Route): number => (path.includes('*') ? 1 : 0);
 

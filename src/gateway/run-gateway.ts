@@ -2,30 +2,30 @@ import type { Server } from 'node:http';
 import type { AddressInfo } from 'node:net';
 import { hostname } from 'node:os';
 import { z } from 'zod';
-import { formatAddress, formatUrl, isWildcard, parseHost } from '../addresses.ts';
-import { checkedClientOf, serversOf } from '../client/client-of.ts';
 import { type ClusterClient, uncheckedClient } from '../client/cluster-client.ts';
-import { JobClaims } from '../client/job-claims.ts';
-import { LockLine } from '../client/lock-line.ts';
-import { RestingJobs } from '../client/resting-jobs.ts';
-import { loadedConfigurationSchema } from '../config/configuration-argument.ts';
-import type { LoadedConfiguration } from '../config/load-configuration.ts';
-import { watchConfiguration } from '../config/watch-configuration.ts';
+import { checkedClientOf, serversOf } from '../client/create-client.ts';
+import { JobClaims } from '../client/jobs/claims.ts';
+import { RestingJobs } from '../client/jobs/completion-waiters.ts';
+import { LockLine } from '../client/kv/lock-waiters.ts';
+import { formatAddress, formatUrl, isWildcard, parseHost } from '../common/addresses.ts';
 import {
   assertArgument,
   functionSchema,
   optionsSchema,
   stringSchema,
-} from '../errors/arguments.ts';
-import { StartupError } from '../errors/startup-error.ts';
+} from '../common/errors/arguments.ts';
+import { StartupError } from '../common/errors/startup-error.ts';
+import { loadedConfigurationSchema } from '../config/configuration-argument.ts';
+import type { LoadedConfiguration } from '../config/load-configuration.ts';
+import { watchConfiguration } from '../config/watch-configuration.ts';
 import type { Door } from '../transport/generated/gossipraft/Door.ts';
 import { createApp } from './app.ts';
-import { createDoor, doorLimits } from './door.ts';
-import { exposureOf, namesIn, parseAllowedHost } from './known-host.ts';
-import { GatewayMetrics } from './metrics.ts';
-import { StreamLimiter } from './stream-limiter.ts';
-import { Turnstile } from './turnstile.ts';
-import { WatchHub } from './watch-hub.ts';
+import { Turnstile } from './http/guards/concurrency-limiter.ts';
+import { exposureOf, namesIn, parseAllowedHost } from './http/guards/host-check.ts';
+import { StreamLimiter } from './http/guards/stream-limiter.ts';
+import { GatewayMetrics } from './http/metrics/metrics.ts';
+import { createDoor, doorLimits } from './http/server.ts';
+import { WatchHub } from './watch/watch-hub.ts';
 
 export type GatewayOptions = {
   readonly configuration: LoadedConfiguration;

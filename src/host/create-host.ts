@@ -1,28 +1,13 @@
-import type { Calendar } from '../calendar.ts';
-import type { Replica } from '../consensus/replica.ts';
-import type { Effect, LogIndex, Position } from '../consensus/types.ts';
-import type { ReplicatedState } from '../machines/frame/replicated-state.ts';
-import type { Retention } from '../storage/journal-archive.ts';
+import type { Calendar } from '../common/platform/calendar.ts';
+import type { Replica } from '../consensus/state/replica.ts';
+import type { Effect, LogIndex, Position } from '../consensus/state/types.ts';
+import type { ReplicatedState } from '../machines/runtime/replicated-state.ts';
+import type { Retention } from '../storage/archive/journal-archive.ts';
 import type { MetadataStore } from '../storage/log-store.ts';
-import { ApplyLoop } from './apply-loop.ts';
-import { Compactor } from './compactor.ts';
-import { createCounters } from './counters.ts';
-import { effectRunner } from './effect-runner.ts';
-import { Expiry, type LeaderSettings } from './expiry.ts';
-import { Host } from './host.ts';
-import type { HostContext } from './host-context.ts';
-import { JobDispatcher } from './job-dispatcher.ts';
-import { JobMeter } from './job-meter.ts';
-import { LeaseKeeper } from './lease-keeper.ts';
-import { LevelRaiser } from './level-raiser.ts';
-import { NodeKeeper } from './node-keeper.ts';
-import { NodeLease } from './node-lease.ts';
-import { Queries } from './queries.ts';
-import { QuotaManager } from './quota-manager.ts';
-import { Requests } from './requests.ts';
-import { Scheduler } from './scheduler.ts';
-import { SnapshotIntake } from './snapshot-intake.ts';
-import { Snapshotter } from './snapshotter.ts';
+import { ApplyLoop } from './core/apply-loop.ts';
+import { Compactor } from './core/compactor.ts';
+import { createCounters } from './core/counters.ts';
+import { effectRunner } from './core/effect-runner.ts';
 import type {
   Archive,
   Clock,
@@ -32,7 +17,22 @@ import type {
   Outbox,
   SnapshotStore,
   Timers,
-} from './surroundings.ts';
+} from './core/environment.ts';
+import { LevelRaiser } from './core/feature-level.ts';
+import { Host } from './core/host.ts';
+import type { HostContext } from './core/host-context.ts';
+import { Requests } from './core/pending-requests.ts';
+import { QuotaManager } from './core/quota-manager.ts';
+import { SnapshotIntake } from './core/snapshot-installer.ts';
+import { Snapshotter } from './core/snapshotter.ts';
+import { Expiry, type LeaderSettings } from './expiry.ts';
+import { JobDispatcher } from './jobs/dispatcher.ts';
+import { JobMeter } from './jobs/metrics.ts';
+import { Scheduler } from './jobs/scheduler.ts';
+import { LeaseKeeper } from './leases/lease-manager.ts';
+import { Queries } from './queries.ts';
+import { NodeLease } from './services/node-lease.ts';
+import { NodeKeeper } from './services/node-monitor.ts';
 
 /** The world of a host, and what its disk held at the start. */
 export type HostOptions = {

@@ -1,12 +1,12 @@
-import { encodeCommand } from '../machines/frame/command.ts';
-import { quotaShareBytes } from '../machines/frame/memory-usage.ts';
-import { nextDueMs } from '../machines/frame/replicated-state.ts';
-import { jobs } from '../machines/jobs/jobs.ts';
+import { jobs } from '../machines/jobs/machine.ts';
 import { type JobsState, jobsSlot } from '../machines/jobs/state.ts';
-import { type KeysState, keysSlot } from '../machines/keys/state.ts';
-import type { Operation } from '../machines/machines.ts';
-import type { HostContext } from './host-context.ts';
-import { logTimeNow } from './log-time.ts';
+import { type KeysState, keysSlot } from '../machines/kv/state.ts';
+import { encodeCommand } from '../machines/runtime/command.ts';
+import { quotaShareBytes } from '../machines/runtime/memory-usage.ts';
+import type { Operation } from '../machines/runtime/registry.ts';
+import { nextDueMs } from '../machines/runtime/replicated-state.ts';
+import type { HostContext } from './core/host-context.ts';
+import { logTimeNow } from './core/log-time.ts';
 
 /** What the file of a server says; told in the log while it leads. */
 export type LeaderSettings = {

@@ -1,18 +1,18 @@
-import { QueryRefused, type QueryView } from '../machines/machine.ts';
-import type { QueryAnswer, QueryFields, QueryName } from '../machines/machines.ts';
-import { answerQuery } from '../machines/query.ts';
-import { dutiesOf } from '../machines/services/reading.ts';
+import { QueryRefused, type QueryView } from '../machines/contract/machine.ts';
+import { answerQuery } from '../machines/runtime/query.ts';
+import type { QueryAnswer, QueryFields, QueryName } from '../machines/runtime/registry.ts';
+import { dutiesOf } from '../machines/services/queries.ts';
 import { type ServicesState, servicesSlot } from '../machines/services/state.ts';
-import type { HostContext } from './host-context.ts';
-import { firstKeptSeq, journalOf, readJournal, UnreadableObjects } from './journal-reader.ts';
-import type { LeaseKeeper } from './lease-keeper.ts';
-import { logClockNow } from './log-time.ts';
-import type { NodeKeeper } from './node-keeper.ts';
-import type { NodeLease } from './node-lease.ts';
-import { type ConsistencyDemand, ReadGate, type Warrant } from './read-gate.ts';
-import { type HostRefusal, isBehind, ofMachine } from './refusal.ts';
-import type { Archive } from './surroundings.ts';
-import { Upgrading, upgradeSentence } from './upgrading.ts';
+import type { Archive } from './core/environment.ts';
+import type { HostContext } from './core/host-context.ts';
+import { firstKeptSeq, journalOf, readJournal, UnreadableObjects } from './core/journal-reader.ts';
+import { logClockNow } from './core/log-time.ts';
+import { type ConsistencyDemand, ReadGate, type Warrant } from './core/read-barrier.ts';
+import { type HostRefusal, isBehind, ofMachine } from './core/rejection.ts';
+import { Upgrading, upgradeSentence } from './core/upgrading.ts';
+import type { LeaseKeeper } from './leases/lease-manager.ts';
+import type { NodeLease } from './services/node-lease.ts';
+import type { NodeKeeper } from './services/node-monitor.ts';
 
 export type QueryDemand = ConsistencyDemand & {
   /** The answer shows everything up to this entry of the log. */

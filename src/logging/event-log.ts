@@ -2,12 +2,12 @@ import { appendFileSync, writeSync } from 'node:fs';
 import { dirname } from 'node:path';
 import pc from 'picocolors';
 import { createLogger, format, type Logger, transports } from 'winston';
-import { StartupError } from '../errors/startup-error.ts';
-import type { ClusterEvent } from '../events/cluster-event.ts';
-import { escapeControls, escapeMultiline } from '../events/control-characters.ts';
-import { type Level, sentenceFor } from '../events/sentences.ts';
-import { makeFolder } from '../storage/make-folder.ts';
-import { mebibyte } from '../words.ts';
+import { StartupError } from '../common/errors/startup-error.ts';
+import type { ClusterEvent } from '../common/events/cluster-event.ts';
+import { escapeControls, escapeMultiline } from '../common/events/control-characters.ts';
+import { type Level, sentenceFor } from '../common/events/messages.ts';
+import { makeFolder } from '../common/platform/make-directory.ts';
+import { mebibyte } from '../common/types.ts';
 
 export type LogFormat = 'text' | 'json';
 export type EventLogOptions = {

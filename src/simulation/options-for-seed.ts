@@ -1,14 +1,14 @@
-import { stateLimits } from '../machines/frame/replicated-state.ts';
-import { bytesPerUse } from '../machines/frame/use-table.ts';
-import { usualLimits } from '../machines/keys/state.ts';
+import { usualLimits } from '../machines/kv/state.ts';
+import { bytesPerUse } from '../machines/runtime/idempotency-table.ts';
+import { stateLimits } from '../machines/runtime/replicated-state.ts';
 import {
   clockKinds,
   drawnApart,
   faultKinds,
   type SimulationOptions,
   type Workload,
-} from './options.ts';
-import { mix, Random } from './random.ts';
+} from './core/options.ts';
+import { mix, Random } from './core/random.ts';
 
 /** Whether a seed is one of those that are made to catch an old leader that answers alone. */
 export const isAimedAtLeases = (seed: number): boolean =>

@@ -1,7 +1,7 @@
-import { InvariantViolation } from '../assert.ts';
-import { SimulationFailure } from './failure.ts';
-import { type Fault, planFor } from './fault-plan.ts';
-import type { SimulationOptions } from './options.ts';
+import { InvariantViolation } from '../common/assert.ts';
+import { SimulationFailure } from './core/failure.ts';
+import type { SimulationOptions } from './core/options.ts';
+import { type Fault, planFor } from './faults/fault-plan.ts';
 import { optionsFor } from './options-for-seed.ts';
 import { World, type WorldReport } from './world.ts';
 

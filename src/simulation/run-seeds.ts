@@ -1,6 +1,6 @@
 import { availableParallelism } from 'node:os';
 import { Worker } from 'node:worker_threads';
-import { Marks } from './marks.ts';
+import { Marks } from './core/coverage.ts';
 import type { SeedOutcome } from './run-seed.ts';
 import type { WorldReport } from './world.ts';
 

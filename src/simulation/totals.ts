@@ -1,4 +1,4 @@
-import { Marks } from './marks.ts';
+import { Marks } from './core/coverage.ts';
 import type { WorldReport } from './world.ts';
 
 /** What many seeds come to. */

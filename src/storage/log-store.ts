@@ -1,5 +1,5 @@
-import type { Config, Entry, PersistentState, Remembered } from '../consensus/types.ts';
-import type { LogIndex, NodeId, Position, Term } from '../words.ts';
+import type { LogIndex, NodeId, Position, Term } from '../common/types.ts';
+import type { Config, Entry, PersistentState, Remembered } from '../consensus/state/types.ts';
 
 /**
  * The log of one server.

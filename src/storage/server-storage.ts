@@ -1,13 +1,13 @@
-import { StartupError } from '../errors/startup-error.ts';
-import { openDataDirectory } from './data-directory.ts';
-import { DiskSpace } from './disk-space.ts';
-import { type FileSystem, nodeFileSystem } from './file-system.ts';
-import { JournalArchive } from './journal-archive.ts';
-import type { SnapshotMark } from './log-base.ts';
+import { StartupError } from '../common/errors/startup-error.ts';
+import { JournalArchive } from './archive/journal-archive.ts';
+import { DiskSpace } from './fs/disk-space.ts';
+import { type FileSystem, nodeFileSystem } from './fs/file-system.ts';
+import { setAside } from './fs/quarantine.ts';
+import type { SnapshotMark } from './log/log-base.ts';
+import { type OpenedLog, WriteAheadLog } from './log/write-ahead-log.ts';
 import type { LogStoreListener, RecoveredLog } from './log-store.ts';
-import type { Metadata } from './metadata.ts';
-import { setAside } from './set-aside.ts';
-import { type OpenedLog, WriteAheadLog } from './write-ahead-log.ts';
+import { openDataDirectory } from './metadata/data-directory.ts';
+import type { Metadata } from './metadata/metadata.ts';
 
 /** The newest sound snapshot, and the paths of newer ones that are damaged. */
 type LoadedSnapshot = SnapshotMark & { readonly damaged: readonly string[] };

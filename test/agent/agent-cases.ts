@@ -1,10 +1,15 @@
 import assert from 'node:assert/strict';
 import { setImmediate as turnOfTheOthers } from 'node:timers/promises';
-import { Agent, type AgentDoor, type AgentMemory, type Report } from '../../src/agent/agent.ts';
-import type { Driver, End, Running, Work } from '../../src/agent/driver.ts';
-import { utf8BytesOf } from '../../src/codec/byte-string.ts';
-import type { QueryAnswer } from '../../src/machines/machines.ts';
+import { utf8BytesOf } from '../../src/common/codec/byte-string.ts';
+import type { QueryAnswer } from '../../src/machines/runtime/registry.ts';
 import type { Instance } from '../../src/machines/services/instance.ts';
+import {
+  Agent,
+  type AgentDoor,
+  type AgentMemory,
+  type Report,
+} from '../../src/orchestrator/agent/agent.ts';
+import type { Driver, End, Running, Work } from '../../src/orchestrator/spec/driver.ts';
 import type { Case } from '../fixtures/cases.ts';
 
 type Duties = QueryAnswer<'services.duties'>;

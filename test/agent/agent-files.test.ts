@@ -3,9 +3,9 @@ import { mkdtempSync, readFileSync, rmSync, statSync, writeFileSync } from 'node
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import test, { type ExecutionContext } from 'ava';
-import { overwrite } from '../../src/agent/overwrite.ts';
-import { startOf } from '../../src/agent/processes/process-record.ts';
-import { takeOver } from '../../src/cli/agent-files.ts';
+import { takeOver } from '../../src/orchestrator/daemon/state-files.ts';
+import { overwrite } from '../../src/orchestrator/drivers/overwrite.ts';
+import { startOf } from '../../src/orchestrator/drivers/process/process-record.ts';
 import { moduleOf, sayLimited } from './limited.ts';
 
 /* What an agent leaves to the next one, on disks that take nothing more. */
@@ -39,7 +39,7 @@ test('an agent ends the one before only where it can write that it has come', as
   t.teardown(() => before.kill());
   const { pid = 0 } = before;
   writeFileSync(path, JSON.stringify({ pid, startedAt: startOf(pid) }));
-  const script = `import { takeOver } from '${moduleOf('cli/agent-files')}';
+  const script = `import { takeOver } from '${moduleOf('orchestrator/daemon/state-files')}';
     await takeOver('${folder}').catch(({ code }) => console.log(code));`;
   t.is(sayLimited('-f 0', script), 'EFBIG\n');
   t.not(startOf(pid), undefined);

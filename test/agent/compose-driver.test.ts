@@ -12,11 +12,11 @@ import {
 import { tmpdir } from 'node:os';
 import { delimiter, join } from 'node:path';
 import test, { type ExecutionContext } from 'ava';
-import type { Home } from '../../src/agent/containers/container-labels.ts';
-import { DockerDriver } from '../../src/agent/containers/docker-driver.ts';
-import { KubernetesDriver } from '../../src/agent/containers/kubernetes-driver.ts';
-import type { Work } from '../../src/agent/driver.ts';
-import { outputOf } from '../../src/agent/outputs/output-files.ts';
+import type { Home } from '../../src/orchestrator/drivers/container/container-labels.ts';
+import { DockerDriver } from '../../src/orchestrator/drivers/container/docker-driver.ts';
+import { KubernetesDriver } from '../../src/orchestrator/drivers/container/kubernetes-driver.ts';
+import { outputOf } from '../../src/orchestrator/logs/log-files.ts';
+import type { Work } from '../../src/orchestrator/spec/driver.ts';
 
 /* Where only commands reach an engine: what is called, by programs that only write it down. */
 

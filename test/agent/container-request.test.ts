@@ -10,18 +10,18 @@ import {
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import test from 'ava';
-import { allowedPath, isImageAllowed } from '../../src/agent/allow-list.ts';
-import { engineSockets } from '../../src/agent/containers/container-engine.ts';
+import { engineSockets } from '../../src/orchestrator/drivers/container/container-engine.ts';
 import {
   readLabels,
   serviceLabels,
   startLabels,
-} from '../../src/agent/containers/container-labels.ts';
-import { containerRequest } from '../../src/agent/containers/container-request.ts';
-import { endText } from '../../src/agent/containers/container-unit.ts';
-import { manifestOf } from '../../src/agent/containers/kubernetes-manifest.ts';
-import { ServiceHealth } from '../../src/agent/service-health.ts';
-import { serviceWorkShape } from '../../src/agent/unit-work.ts';
+} from '../../src/orchestrator/drivers/container/container-labels.ts';
+import { containerRequest } from '../../src/orchestrator/drivers/container/container-request.ts';
+import { endText } from '../../src/orchestrator/drivers/container/container-unit.ts';
+import { manifestOf } from '../../src/orchestrator/drivers/container/kubernetes-manifest.ts';
+import { ServiceHealth } from '../../src/orchestrator/drivers/service-health.ts';
+import { allowedPath, isImageAllowed } from '../../src/orchestrator/spec/allow-list.ts';
+import { serviceWorkShape } from '../../src/orchestrator/spec/unit-spec.ts';
 
 /* What an engine is asked for, and what it is never asked for. */
 

@@ -1,5 +1,5 @@
 import test from 'ava';
-import { levelOf, memoryMilleIn, timesIn } from '../../src/agent/machine-load.ts';
+import { levelOf, memoryMilleIn, timesIn } from '../../src/common/platform/system-load.ts';
 
 test('load is read as Linux tells it, and is a level from 1 to 10', t => {
   const stat = 'cpu  100 10 50 800 40 0 0 0 0 0\ncpu0 1 2 3 4 5 6 7 8 9 10\n';

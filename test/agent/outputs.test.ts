@@ -13,13 +13,13 @@ import {
 import { tmpdir } from 'node:os';
 import { dirname, join } from 'node:path';
 import test, { type ExecutionContext } from 'ava';
-import type { Driver, Running } from '../../src/agent/driver.ts';
-import { InstanceOutputs } from '../../src/agent/outputs/instance-outputs.ts';
-import { rotate } from '../../src/agent/outputs/output-files.ts';
-import { OutputReader } from '../../src/agent/outputs/output-reader.ts';
-import { sweepOutputs } from '../../src/cli/agent.ts';
+import { sweepOutputs } from '../../src/cli/run/agent.ts';
 import type { ClusterClient } from '../../src/client/cluster-client.ts';
-import { mebibyte } from '../../src/words.ts';
+import { mebibyte } from '../../src/common/types.ts';
+import { InstanceOutputs } from '../../src/orchestrator/logs/instance-logs.ts';
+import { rotate } from '../../src/orchestrator/logs/log-files.ts';
+import { OutputReader } from '../../src/orchestrator/logs/log-reader.ts';
+import type { Driver, Running } from '../../src/orchestrator/spec/driver.ts';
 
 /* What instances have written, and how long it stays. */
 

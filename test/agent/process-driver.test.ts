@@ -12,16 +12,16 @@ import {
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import test, { type ExecutionContext } from 'ava';
-import type { Running, Work } from '../../src/agent/driver.ts';
-import { memoryMibOf } from '../../src/agent/processes/group-memory.ts';
-import { ProcessDriver } from '../../src/agent/processes/process-driver.ts';
+import { memoryMibOf } from '../../src/orchestrator/drivers/process/group-memory.ts';
+import { ProcessDriver } from '../../src/orchestrator/drivers/process/process-driver.ts';
 import {
   hasGroup,
   type ProcessRecord,
   recordsIn,
   startOf,
-} from '../../src/agent/processes/process-record.ts';
-import { ServicePorts } from '../../src/agent/processes/service-ports.ts';
+} from '../../src/orchestrator/drivers/process/process-record.ts';
+import { ServicePorts } from '../../src/orchestrator/drivers/process/service-ports.ts';
+import type { Running, Work } from '../../src/orchestrator/spec/driver.ts';
 import { until } from '../fixtures/until.ts';
 
 /* Real processes, as the agent of a server runs them. */

@@ -7,8 +7,8 @@ import {
   type ProcessRecord,
   startOf,
   straysOf,
-} from '../../src/agent/processes/process-record.ts';
-import { bootId, sendSignal } from '../../src/agent/processes/process-table.ts';
+} from '../../src/orchestrator/drivers/process/process-record.ts';
+import { bootId, sendSignal } from '../../src/orchestrator/drivers/process/process-table.ts';
 import { until } from '../fixtures/until.ts';
 import { moduleOf, sayLimited } from './limited.ts';
 
@@ -51,7 +51,7 @@ test('while too many files are open, nothing is taken for ended', async t => {
   const script = `
     import { closeSync, openSync } from 'node:fs';
     import { setTimeout as wait } from 'node:timers/promises';
-    import { ServiceProcess } from '${moduleOf('agent/processes/service-process')}';
+    import { ServiceProcess } from '${moduleOf('orchestrator/drivers/process/service-process')}';
     const files = [];
     try {
       for (;;) files.push(openSync('/dev/null'));

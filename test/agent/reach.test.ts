@@ -4,10 +4,10 @@ import { type AddressInfo, connect, createServer, type Server, type Socket } fro
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import test, { type ExecutionContext } from 'ava';
-import { InstanceOutputs } from '../../src/agent/outputs/instance-outputs.ts';
-import { AgentServer } from '../../src/agent/reach/agent-server.ts';
-import { openWay } from '../../src/agent/reach/open-way.ts';
-import { PublishedPorts } from '../../src/agent/reach/published-ports.ts';
+import { InstanceOutputs } from '../../src/orchestrator/logs/instance-logs.ts';
+import { AgentServer } from '../../src/orchestrator/proxy/agent-server.ts';
+import { openWay } from '../../src/orchestrator/proxy/dial.ts';
+import { PublishedPorts } from '../../src/orchestrator/proxy/published-ports.ts';
 import { freePorts } from '../fixtures/free-ports.ts';
 import { until } from '../fixtures/until.ts';
 

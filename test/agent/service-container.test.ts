@@ -4,9 +4,9 @@ import { join } from 'node:path';
 import { PassThrough, type Readable, type Writable } from 'node:stream';
 import test from 'ava';
 import type { Container } from 'dockerode';
-import type { ContainerEngine } from '../../src/agent/containers/container-engine.ts';
-import { ServiceContainer } from '../../src/agent/containers/service-container.ts';
-import { serviceWorkShape } from '../../src/agent/unit-work.ts';
+import type { ContainerEngine } from '../../src/orchestrator/drivers/container/container-engine.ts';
+import { ServiceContainer } from '../../src/orchestrator/drivers/container/service-container.ts';
+import { serviceWorkShape } from '../../src/orchestrator/spec/unit-spec.ts';
 
 /* What is done with what a container says, by an engine that says what the test wants. */
 

@@ -1,5 +1,5 @@
 import test from 'ava';
-import { isPreparation, startOrder } from '../../src/agent/start-order.ts';
+import { isPreparation, startOrder } from '../../src/orchestrator/drivers/start-order.ts';
 
 const waiting = (name: string, ...others: readonly string[]) => ({
   name,

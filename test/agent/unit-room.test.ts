@@ -1,6 +1,6 @@
 import test from 'ava';
-import { UnitRoom } from '../../src/agent/containers/unit-room.ts';
-import { unitWorkShape } from '../../src/agent/unit-work.ts';
+import { UnitRoom } from '../../src/orchestrator/drivers/container/unit-resources.ts';
+import { unitWorkShape } from '../../src/orchestrator/spec/unit-spec.ts';
 
 test('replicas on one server have volumes of their own, which stay the same', t => {
   const home = { cluster: 'test', node: 'n0', folder: '/data' };

@@ -1,4 +1,4 @@
-import type { TextKeys } from '../../src/client/index.ts';
+import type { TextKeys } from '../../src/sdk/client.ts';
 import type { HttpLoad, LoadFigures } from './http-load.ts';
 import { type KeyWork, value } from './side.ts';
 

@@ -1,4 +1,4 @@
-import { fail } from '../../src/cli/fail.ts';
+import { fail } from '../../src/cli/support/fail.ts';
 import { benchZones } from '../zones/run.ts';
 import { benchFailover } from './failover.ts';
 import { benchJobs } from './jobs.ts';

@@ -5,10 +5,10 @@ import {
   encodeRequest,
   encodeTransact,
   type TransactRequest,
-} from '../../src/machines/frame/command.ts';
-import { applyEntry, createReplicatedState } from '../../src/machines/frame/replicated-state.ts';
-import { decodeResult, encodeResult, type Result } from '../../src/machines/frame/result.ts';
-import type { Operation } from '../../src/machines/machines.ts';
+} from '../../src/machines/runtime/command.ts';
+import type { Operation } from '../../src/machines/runtime/registry.ts';
+import { applyEntry, createReplicatedState } from '../../src/machines/runtime/replicated-state.ts';
+import { decodeResult, encodeResult, type Result } from '../../src/machines/runtime/result.ts';
 import { putKey } from '../fixtures/commands.ts';
 import { cpuOf, measured, print, told } from './measured.ts';
 

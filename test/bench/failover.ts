@@ -1,5 +1,5 @@
 import { setTimeout as wait } from 'node:timers/promises';
-import { percentile } from '../../src/cli/evaluation/verdict.ts';
+import { percentile } from '../../src/cli/tools/evaluation/verdict.ts';
 import { etcdStatus } from '../fixtures/etcd.ts';
 import { Owner } from '../fixtures/owner.ts';
 import { TestCluster } from '../fixtures/test-cluster.ts';

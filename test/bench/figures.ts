@@ -1,4 +1,4 @@
-import { percentile } from '../../src/cli/evaluation/verdict.ts';
+import { percentile } from '../../src/cli/tools/evaluation/verdict.ts';
 
 /** What a report may say of a row, in the units that its tables and plots show. */
 export const figures = {

@@ -1,8 +1,8 @@
-import { type ByteString, endOfKey, utf8BytesOf } from '../../src/codec/byte-string.ts';
-import type { Draft } from '../../src/machines/draft.ts';
-import { keyRange } from '../../src/machines/keys/key-range.ts';
-import { keys } from '../../src/machines/keys/keys.ts';
-import { leases } from '../../src/machines/leases/leases.ts';
+import { type ByteString, endOfKey, utf8BytesOf } from '../../src/common/codec/byte-string.ts';
+import type { Draft } from '../../src/machines/contract/draft.ts';
+import { keyRange } from '../../src/machines/kv/key-range.ts';
+import { keys } from '../../src/machines/kv/machine.ts';
+import { leases } from '../../src/machines/leases/machine.ts';
 import { blindView, Stage } from '../machines/stage.ts';
 import { cpuOf, few, measured, print, told } from './measured.ts';
 

@@ -2,7 +2,7 @@ import { spawnSync } from 'node:child_process';
 import { closeSync, fdatasyncSync, mkdtempSync, openSync, rmSync, writeSync } from 'node:fs';
 import { cpus, release, tmpdir, totalmem } from 'node:os';
 import { join } from 'node:path';
-import { packageRoot, version } from '../../src/package.ts';
+import { packageRoot, version } from '../../src/common/platform/package.ts';
 import { etcdVersion } from './etcd-servers.ts';
 import { told } from './measured.ts';
 

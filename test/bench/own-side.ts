@@ -1,7 +1,7 @@
 import { existsSync } from 'node:fs';
 import { join, resolve } from 'node:path';
-import { connect, TextKeys } from '../../src/client/index.ts';
-import { firstWhere } from '../../src/lists/first-where.ts';
+import { firstWhere } from '../../src/common/collections/binary-search.ts';
+import { connect, TextKeys } from '../../src/sdk/client.ts';
 import { Owner } from '../fixtures/owner.ts';
 import { TestCluster } from '../fixtures/test-cluster.ts';
 import { sendByClient } from './client-load.ts';

@@ -1,4 +1,4 @@
-import { captureState } from '../../src/machines/frame/state-records.ts';
+import { captureState } from '../../src/machines/runtime/snapshot-records.ts';
 import { ServicesOnLog } from '../fixtures/services-on-log.ts';
 import { cpuOf, measured, print, told } from './measured.ts';
 

@@ -1,6 +1,6 @@
 import { join, resolve } from 'node:path';
 import { parseArgs } from 'node:util';
-import { StartupError } from '../../src/errors/startup-error.ts';
+import { StartupError } from '../../src/common/errors/startup-error.ts';
 import type { Bench } from './bursts.ts';
 import { etcdVersion } from './etcd-servers.ts';
 import { startEtcd } from './etcd-side.ts';

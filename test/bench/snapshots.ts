@@ -1,4 +1,4 @@
-import { captureState } from '../../src/machines/frame/state-records.ts';
+import { captureState } from '../../src/machines/runtime/snapshot-records.ts';
 import { putKey } from '../fixtures/commands.ts';
 import { LogOn, restored } from '../machines/frame/log-on.ts';
 import { cpuOf, few, measured, print, told } from './measured.ts';

@@ -1,6 +1,6 @@
 import { mkdirSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { drawCharts } from '../../src/cli/evaluation/plots.ts';
+import { drawCharts } from '../../src/cli/tools/evaluation/plots.ts';
 import { type FigureName, figures, type Result, valuesOf } from './figures.ts';
 import { describeMachine } from './machine.ts';
 import { median, told } from './measured.ts';

@@ -2,8 +2,8 @@ import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import test from 'ava';
-import { newFolder } from '../../src/cli/evaluation/evaluate.ts';
-import { PortReservations } from '../../src/cli/evaluation/port-reservations.ts';
+import { newFolder } from '../../src/cli/tools/evaluation/evaluate.ts';
+import { PortReservations } from '../../src/cli/tools/evaluation/port-reservations.ts';
 
 test('concurrent evaluations get different ports before any server listens', async t => {
   const runs = [new PortReservations(), new PortReservations()];

@@ -1,5 +1,5 @@
 import test from 'ava';
-import { LocalServers } from '../../src/cli/local-servers.ts';
+import { LocalServers } from '../../src/cli/run/local-servers.ts';
 import { until } from '../fixtures/until.ts';
 
 test('a server that the machine cannot start is named and tried again, and ends nobody else', async t => {

@@ -2,11 +2,11 @@ import { existsSync, mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import test from 'ava';
-import { makeDirectory } from '../../src/cli/make-directory.ts';
-import { StartupError } from '../../src/errors/startup-error.ts';
-import { createReplicatedState } from '../../src/machines/frame/replicated-state.ts';
-import type { LogIndex, Term } from '../../src/words.ts';
-import { countMax } from '../../src/words.ts';
+import { makeDirectory } from '../../src/cli/backup/create-data-directory.ts';
+import { StartupError } from '../../src/common/errors/startup-error.ts';
+import type { LogIndex, Term } from '../../src/common/types.ts';
+import { countMax } from '../../src/common/types.ts';
+import { createReplicatedState } from '../../src/machines/runtime/replicated-state.ts';
 
 test('a cluster that has been restored so often that its servers would refuse each other is not made', async t => {
   const root = mkdtempSync(join(tmpdir(), 'gossip-raft-restored-'));

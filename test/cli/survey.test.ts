@@ -11,16 +11,16 @@ import {
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import test from 'ava';
-import { makeDirectory } from '../../src/cli/make-directory.ts';
-import { objectsOf, surveyDirectory } from '../../src/cli/survey.ts';
-import { splitJsonArray } from '../../src/codec/split-json-array.ts';
-import type { Entry, WallMs } from '../../src/consensus/types.ts';
-import { type Command, encodeCommand } from '../../src/machines/frame/command.ts';
-import { createReplicatedState } from '../../src/machines/frame/replicated-state.ts';
-import { journalSlot } from '../../src/machines/journal/journal.ts';
-import { loadState } from '../../src/server/load-state.ts';
+import { makeDirectory } from '../../src/cli/backup/create-data-directory.ts';
+import { objectsOf, surveyDirectory } from '../../src/cli/backup/inspect-directory.ts';
+import { splitJsonArray } from '../../src/common/codec/split-json-array.ts';
+import type { LogIndex, Term } from '../../src/common/types.ts';
+import type { Entry, WallMs } from '../../src/consensus/state/types.ts';
+import { journalSlot } from '../../src/machines/journal/machine.ts';
+import { type Command, encodeCommand } from '../../src/machines/runtime/command.ts';
+import { createReplicatedState } from '../../src/machines/runtime/replicated-state.ts';
+import { loadState } from '../../src/server/snapshot/load-state.ts';
 import { openServerStorage } from '../../src/storage/server-storage.ts';
-import type { LogIndex, Term } from '../../src/words.ts';
 import { alone, append, only } from '../fixtures/commands.ts';
 import { until } from '../fixtures/until.ts';
 

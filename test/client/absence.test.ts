@@ -1,6 +1,6 @@
 import test from 'ava';
-import { absenceError, type Search } from '../../src/client/absence.ts';
-import { ClusterError, type ClusterErrorCode } from '../../src/errors/cluster-error.ts';
+import { absenceError, type Search } from '../../src/client/connection/no-leader-error.ts';
+import { ClusterError, type ClusterErrorCode } from '../../src/common/errors/cluster-error.ts';
 import { clientOfFakes } from '../fixtures/fake-servers.ts';
 
 const none = { leader: undefined, isFounded: true };

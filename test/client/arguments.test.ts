@@ -1,8 +1,13 @@
 import test from 'ava';
-import { codecSchema } from '../../src/client/codec-schema.ts';
-import * as sdk from '../../src/client/index.ts';
+import { codecSchema } from '../../src/client/arguments/codec-schema.ts';
 import * as embedded from '../../src/index.ts';
-import { filterCodec, queryCodec, queryNames, watchNames } from '../../src/machines/query.ts';
+import {
+  filterCodec,
+  queryCodec,
+  queryNames,
+  watchNames,
+} from '../../src/machines/runtime/query.ts';
+import * as sdk from '../../src/sdk/client.ts';
 import { freePorts } from '../fixtures/free-ports.ts';
 import { keySelectorCases } from './key-selector-cases.ts';
 

@@ -1,10 +1,10 @@
 import type { ServerDuplexStream, ServerWritableStream } from '@grpc/grpc-js';
 import test from 'ava';
 import { ClusterClient } from '../../src/client/cluster-client.ts';
-import { keyRange } from '../../src/machines/keys/key-range.ts';
-import { encodeAnswer } from '../../src/machines/query.ts';
-import { startGrpcServer } from '../../src/transport/grpc-server.ts';
-import { ClientToServer } from '../../src/transport/proto-definitions.ts';
+import { keyRange } from '../../src/machines/kv/key-range.ts';
+import { encodeAnswer } from '../../src/machines/runtime/query.ts';
+import { startGrpcServer } from '../../src/transport/grpc/grpc-server.ts';
+import { ClientToServer } from '../../src/transport/grpc/proto-definitions.ts';
 import { freePorts } from '../fixtures/free-ports.ts';
 
 const nothing = { items: [], next: undefined, isMore: false, count: 0, revision: 0, oldest: 0 };

@@ -1,5 +1,5 @@
 import test from 'ava';
-import { ClusterIdentity } from '../../src/client/cluster-identity.ts';
+import { ClusterIdentity } from '../../src/client/connection/cluster-identity.ts';
 
 const servers = ['n0', 'n1', 'n2'];
 

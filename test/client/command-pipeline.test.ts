@@ -1,6 +1,6 @@
 import test from 'ava';
-import { type Command, decodeCommand } from '../../src/machines/frame/command.ts';
-import { encodeResult } from '../../src/machines/frame/result.ts';
+import { type Command, decodeCommand } from '../../src/machines/runtime/command.ts';
+import { encodeResult } from '../../src/machines/runtime/result.ts';
 import { append, only } from '../fixtures/commands.ts';
 import { clientOfFakes } from '../fixtures/fake-servers.ts';
 import { until } from '../fixtures/until.ts';

@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict';
 import { setTimeout as wait } from 'node:timers/promises';
-import type { ClusterError } from '../../src/errors/cluster-error.ts';
-import { encodeResult } from '../../src/machines/frame/result.ts';
+import type { ClusterError } from '../../src/common/errors/cluster-error.ts';
+import { encodeResult } from '../../src/machines/runtime/result.ts';
 import type { Case } from '../fixtures/cases.ts';
 import { append, only } from '../fixtures/commands.ts';
 import { clientOfFakes, type FakeServer } from '../fixtures/fake-servers.ts';

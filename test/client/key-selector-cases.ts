@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict';
 import type { ClusterClient } from '../../src/client/cluster-client.ts';
-import { TextKeys } from '../../src/client/text-keys.ts';
+import { TextKeys } from '../../src/client/kv/text-keys.ts';
 import type { Case } from '../fixtures/cases.ts';
 
 const client = { transact: () => assert.fail('the request was sent') } as unknown as ClusterClient;

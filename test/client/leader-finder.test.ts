@@ -1,5 +1,5 @@
 import test from 'ava';
-import { LeaderFinder } from '../../src/client/leader-finder.ts';
+import { LeaderFinder } from '../../src/client/connection/leader-finder.ts';
 
 type Answer = { readonly description: { readonly leadsTerm?: number; readonly facts: [] } };
 type Question = { readonly leadsWithinMs: number; readonly reply: (leadsTerm?: number) => void };

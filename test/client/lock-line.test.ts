@@ -1,7 +1,7 @@
 import test from 'ava';
 import type { ClusterClient } from '../../src/client/cluster-client.ts';
-import { LockLine } from '../../src/client/lock-line.ts';
-import { ClusterError } from '../../src/errors/cluster-error.ts';
+import { LockLine } from '../../src/client/kv/lock-waiters.ts';
+import { ClusterError } from '../../src/common/errors/cluster-error.ts';
 
 /** A cluster that gives the lock when it is told to, and whose watches can be ended. */
 function fakeCluster() {

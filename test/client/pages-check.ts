@@ -1,4 +1,4 @@
-import { gapIn } from '../../src/client/journal-page.ts';
+import { gapIn } from '../../src/client/read/journal-page.ts';
 
 /** Objects on a page, from which some may have been dropped while it was made. */
 type Page = {

@@ -1,6 +1,6 @@
 import { EventEmitter } from 'node:events';
 import test from 'ava';
-import { QueryStream } from '../../src/client/query-stream.ts';
+import { QueryStream } from '../../src/client/connection/query-stream.ts';
 import type { QueriesRequest } from '../../src/transport/generated/gossipraft/QueriesRequest.ts';
 
 const query = { name: 'keys.range' };

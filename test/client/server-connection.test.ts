@@ -1,10 +1,10 @@
 import { Metadata } from '@grpc/grpc-js';
 import test from 'ava';
-import { ServerConnection } from '../../src/client/server-connection.ts';
-import { streamsMax } from '../../src/transport/channel-options.ts';
+import { ServerConnection } from '../../src/client/connection/server-connection.ts';
 import type { ClientToServerHandlers } from '../../src/transport/generated/gossipraft/ClientToServer.ts';
-import { startGrpcServer } from '../../src/transport/grpc-server.ts';
-import { ClientToServer } from '../../src/transport/proto-definitions.ts';
+import { streamsMax } from '../../src/transport/grpc/channel-options.ts';
+import { startGrpcServer } from '../../src/transport/grpc/grpc-server.ts';
+import { ClientToServer } from '../../src/transport/grpc/proto-definitions.ts';
 import { freePorts } from '../fixtures/free-ports.ts';
 import { until } from '../fixtures/until.ts';
 

@@ -1,7 +1,7 @@
 import test from 'ava';
-import { ClusterError } from '../../src/errors/cluster-error.ts';
-import { keyRange } from '../../src/machines/keys/key-range.ts';
-import { encodeAnswer } from '../../src/machines/query.ts';
+import { ClusterError } from '../../src/common/errors/cluster-error.ts';
+import { keyRange } from '../../src/machines/kv/key-range.ts';
+import { encodeAnswer } from '../../src/machines/runtime/query.ts';
 import { append, only } from '../fixtures/commands.ts';
 import { clientOfFakes } from '../fixtures/fake-servers.ts';
 

@@ -1,11 +1,14 @@
 import assert from 'node:assert/strict';
 import fc from 'fast-check';
-import { type MultiplexerLimits, WatchMultiplexer } from '../../src/client/watch-multiplexer.ts';
-import type { WatchStreamSpec } from '../../src/client/watch-stream.ts';
-import { type ByteString, endOfKey } from '../../src/codec/byte-string.ts';
-import { ClusterError } from '../../src/errors/cluster-error.ts';
-import type { Operation, WatchFilter } from '../../src/machines/machines.ts';
-import { changesAfter, placeOf } from '../../src/machines/query.ts';
+import {
+  type MultiplexerLimits,
+  WatchMultiplexer,
+} from '../../src/client/watch/watch-multiplexer.ts';
+import type { WatchStreamSpec } from '../../src/client/watch/watch-stream.ts';
+import { type ByteString, endOfKey } from '../../src/common/codec/byte-string.ts';
+import { ClusterError } from '../../src/common/errors/cluster-error.ts';
+import { changesAfter, placeOf } from '../../src/machines/runtime/query.ts';
+import type { Operation, WatchFilter } from '../../src/machines/runtime/registry.ts';
 import type { Case } from '../fixtures/cases.ts';
 import { until } from '../fixtures/until.ts';
 import { LogOn } from '../machines/frame/log-on.ts';

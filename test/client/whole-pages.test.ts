@@ -1,6 +1,6 @@
 import test from 'ava';
-import { ClusterError } from '../../src/errors/cluster-error.ts';
-import { decodeQuery, encodeAnswer } from '../../src/machines/query.ts';
+import { ClusterError } from '../../src/common/errors/cluster-error.ts';
+import { decodeQuery, encodeAnswer } from '../../src/machines/runtime/query.ts';
 import { clientOfFakes, type FakeServer } from '../fixtures/fake-servers.ts';
 import { checkPages } from './pages-check.ts';
 

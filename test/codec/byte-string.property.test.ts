@@ -1,6 +1,6 @@
 import test from 'ava';
 import fc from 'fast-check';
-import { type ByteString, byteStringOf, endOfPrefix } from '../../src/codec/byte-string.ts';
+import { type ByteString, byteStringOf, endOfPrefix } from '../../src/common/codec/byte-string.ts';
 
 /** Bytes of which many are 255. */
 const bytes = fc

@@ -1,5 +1,5 @@
-import { ByteReader, MalformedBytes } from '../../src/codec/byte-reader.ts';
-import type { Shape } from '../../src/codec/shape.ts';
+import { ByteReader, MalformedBytes } from '../../src/common/codec/byte-reader.ts';
+import type { Shape } from '../../src/common/codec/codec.ts';
 
 /** Numbers that begin or end something: lengths, words, codes, and the greatest that there are. */
 const counts = [0, 0, 1, 1, 1, 2, 2, 3, 4, 5, 127, 128, 1000, 2 ** 32, Number.MAX_SAFE_INTEGER];

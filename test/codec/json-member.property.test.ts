@@ -1,6 +1,6 @@
 import test from 'ava';
 import fc from 'fast-check';
-import { jsonMember } from '../../src/codec/json-member.ts';
+import { jsonMember } from '../../src/common/codec/json-member.ts';
 
 const member = (json: string, name: string): string | undefined => {
   const found = jsonMember(new TextEncoder().encode(json), name);

@@ -1,5 +1,5 @@
-import { MalformedBytes } from '../../src/codec/byte-reader.ts';
-import { decode, encode, type Shape } from '../../src/codec/shape.ts';
+import { MalformedBytes } from '../../src/common/codec/byte-reader.ts';
+import { decode, encode, type Shape } from '../../src/common/codec/codec.ts';
 import { valueBySeed } from './chance-reader.ts';
 
 const bytesPerValueMax = 300;

@@ -1,7 +1,7 @@
 import test from 'ava';
 import fc from 'fast-check';
-import { MalformedBytes } from '../../src/codec/byte-reader.ts';
-import { decode, encode, type Shape } from '../../src/codec/shape.ts';
+import { MalformedBytes } from '../../src/common/codec/byte-reader.ts';
+import { decode, encode, type Shape } from '../../src/common/codec/codec.ts';
 import {
   byteString,
   bytes,
@@ -18,7 +18,7 @@ import {
   text,
   UnknownKind,
   word,
-} from '../../src/codec/shapes.ts';
+} from '../../src/common/codec/codecs.ts';
 import { wrongOfBytes, wrongOfValue } from './shape-check.ts';
 
 const even = refined(count(), value => value % 2 === 0, 'an odd number');

@@ -1,9 +1,9 @@
-import type { ByteReader } from '../../src/codec/byte-reader.ts';
-import { decode, encode, type FieldShapes, type Shape } from '../../src/codec/shape.ts';
-import { fields } from '../../src/codec/shapes.ts';
-import type { PartRule } from '../../src/machines/machine.ts';
-import { machines } from '../../src/machines/machines.ts';
-import { Random } from '../../src/simulation/random.ts';
+import type { ByteReader } from '../../src/common/codec/byte-reader.ts';
+import { decode, encode, type FieldShapes, type Shape } from '../../src/common/codec/codec.ts';
+import { fields } from '../../src/common/codec/codecs.ts';
+import type { PartRule } from '../../src/machines/contract/machine.ts';
+import { machines } from '../../src/machines/runtime/registry.ts';
+import { Random } from '../../src/simulation/core/random.ts';
 
 /** A codec's name, bytes in hexadecimal, and the JSON text of the value that they decode to. */
 export type EncodingSample = readonly [name: string, hex: string, json: string];

@@ -5,11 +5,11 @@ import { pathToFileURL } from 'node:url';
 import { loadSync } from '@grpc/proto-loader';
 import { Command } from 'commander';
 import { z } from 'zod';
-import { clusterErrors } from '../../src/errors/cluster-error.ts';
+import { requestProblems } from '../../src/api/core/problem.ts';
+import { clusterErrors } from '../../src/common/errors/cluster-error.ts';
 import { routes } from '../../src/gateway/app.ts';
-import { requestProblems } from '../../src/gateway/problem.ts';
 import { parseConfiguration } from '../../src/index.ts';
-import { machines } from '../../src/machines/machines.ts';
+import { machines } from '../../src/machines/runtime/registry.ts';
 import { programPath } from './release-files.ts';
 
 /** Lists the public surface, except for TypeScript types and encodings, as one line per item. */

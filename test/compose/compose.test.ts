@@ -1,11 +1,11 @@
 import { readFileSync } from 'node:fs';
 import test from 'ava';
-import { unitWorkShape } from '../../src/agent/unit-work.ts';
-import { textOf } from '../../src/codec/byte-string.ts';
-import { encode } from '../../src/codec/shape.ts';
-import { BadDeployment } from '../../src/compose/bad-deployment.ts';
-import { readDeployment } from '../../src/compose/read-deployment.ts';
+import { textOf } from '../../src/common/codec/byte-string.ts';
+import { encode } from '../../src/common/codec/codec.ts';
 import { unitShape } from '../../src/machines/services/unit.ts';
+import { BadDeployment } from '../../src/orchestrator/compose/bad-deployment.ts';
+import { readDeployment } from '../../src/orchestrator/compose/read-deployment.ts';
+import { unitWorkShape } from '../../src/orchestrator/spec/unit-spec.ts';
 import { badDocuments } from './bad-documents.ts';
 import { serviceKeysTable, topKeysTable } from './key-table.ts';
 

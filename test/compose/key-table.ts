@@ -1,6 +1,6 @@
 import type { z } from 'zod';
-import { documentKeys } from '../../src/compose/document-keys.ts';
-import { fateOf, type KeyFate } from '../../src/compose/keys.ts';
+import { documentKeys } from '../../src/orchestrator/compose/document-keys.ts';
+import { fateOf, type KeyFate } from '../../src/orchestrator/compose/keys.ts';
 
 /* What becomes of each key of a compose file, as docs/services.md shows it: made from the shape. */
 

@@ -1,21 +1,21 @@
 import test from 'ava';
+import { hostOption } from '../../src/cli/support/options.ts';
 import {
   formatAddress,
   isLoopback,
   parseAddress,
   parseGatewayUrl,
   problemOfAddress,
-} from '../../src/addresses.ts';
-import { hostOption } from '../../src/cli/options.ts';
-import { publishedPorts } from '../../src/compose/ports.ts';
+} from '../../src/common/addresses.ts';
+import type { NodeId } from '../../src/common/types.ts';
 import { parseConfiguration } from '../../src/config/cluster-configuration.ts';
 import { serverSettings } from '../../src/config/environment.ts';
 import { joinXmlConfigurations, readXmlConfiguration } from '../../src/config/xml-configuration.ts';
-import { namesIn } from '../../src/gateway/known-host.ts';
-import { doorTo } from '../../src/jobs/open-door.ts';
-import { addressOf } from '../../src/transport/channel-options.ts';
-import { readMemberChange, writeMemberChange } from '../../src/transport/wire-members.ts';
-import type { NodeId } from '../../src/words.ts';
+import { namesIn } from '../../src/gateway/http/guards/host-check.ts';
+import { publishedPorts } from '../../src/orchestrator/compose/ports.ts';
+import { doorTo } from '../../src/sdk/jobs/create-backend.ts';
+import { addressOf } from '../../src/transport/grpc/channel-options.ts';
+import { readMemberChange, writeMemberChange } from '../../src/transport/wire/members.ts';
 
 const port = 7000;
 const hosts = [

@@ -1,6 +1,6 @@
 import test from 'ava';
+import { StartupError } from '../../src/common/errors/startup-error.ts';
 import { joinXmlConfigurations, readXmlConfiguration } from '../../src/config/xml-configuration.ts';
-import { StartupError } from '../../src/errors/startup-error.ts';
 
 type Fields = Readonly<Record<string, string | undefined>>;
 

@@ -1,5 +1,5 @@
 import test from 'ava';
-import type { Effect, Position } from '../../src/consensus/types.ts';
+import type { Effect, Position } from '../../src/consensus/state/types.ts';
 import {
   answersIn,
   at,

@@ -1,5 +1,12 @@
-import type { Replica } from '../../src/consensus/replica.ts';
-import type { Config, Effect, Event, NodeId, Position, Term } from '../../src/consensus/types.ts';
+import type { Replica } from '../../src/consensus/state/replica.ts';
+import type {
+  Config,
+  Effect,
+  Event,
+  NodeId,
+  Position,
+  Term,
+} from '../../src/consensus/state/types.ts';
 import { type Demand, unmetOf } from './demand.ts';
 import {
   at,

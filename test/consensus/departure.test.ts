@@ -1,7 +1,7 @@
 import test from 'ava';
-import { nextDeadline } from '../../src/consensus/protocol.ts';
-import { isVoter, type Replica } from '../../src/consensus/replica.ts';
-import type { Config, Effect, Fact, Term } from '../../src/consensus/types.ts';
+import { nextDeadline } from '../../src/consensus/index.ts';
+import { isVoter, type Replica } from '../../src/consensus/state/replica.ts';
+import type { Config, Effect, Fact, Term } from '../../src/consensus/state/types.ts';
 import {
   at,
   beat,

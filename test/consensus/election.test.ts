@@ -1,5 +1,5 @@
 import test from 'ava';
-import type { Term } from '../../src/consensus/types.ts';
+import type { Term } from '../../src/consensus/state/types.ts';
 import {
   at,
   fact,

@@ -1,6 +1,5 @@
 import { createReplica, nothingRemembered } from '../../src/consensus/create-replica.ts';
-import type { Replica } from '../../src/consensus/replica.ts';
-import { step } from '../../src/consensus/step.ts';
+import type { Replica } from '../../src/consensus/state/replica.ts';
 import type {
   ClusterId,
   Config,
@@ -23,7 +22,8 @@ import type {
   Term,
   Timings,
   WallMs,
-} from '../../src/consensus/types.ts';
+} from '../../src/consensus/state/types.ts';
+import { step } from '../../src/consensus/step.ts';
 
 export const nodeId = (id: string): NodeId => id as NodeId;
 export const moment = (ms: number): MonotonicMs => ms as MonotonicMs;

@@ -1,8 +1,8 @@
 import test from 'ava';
 import fc from 'fast-check';
-import { considerDigest, digestOf, mergeFact, newsFor } from '../../src/consensus/gossip.ts';
-import { saysTheSame } from '../../src/consensus/same-fact.ts';
-import type { Fact } from '../../src/consensus/types.ts';
+import { saysTheSame } from '../../src/consensus/gossip/fact-equality.ts';
+import { considerDigest, digestOf, mergeFact, newsFor } from '../../src/consensus/gossip/gossip.ts';
+import type { Fact } from '../../src/consensus/state/types.ts';
 import { at, fact, fresh, hear, moment, nodeId, replica } from './fixtures.ts';
 
 const anyFact = fc

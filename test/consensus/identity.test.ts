@@ -1,8 +1,8 @@
 import test from 'ava';
-import { givenClusterId } from '../../src/consensus/cluster-identity.ts';
 import { createReplica, nothingRemembered } from '../../src/consensus/create-replica.ts';
-import type { Replica } from '../../src/consensus/replica.ts';
-import type { ClusterId, Effect, Envelope, Fact } from '../../src/consensus/types.ts';
+import { givenClusterId } from '../../src/consensus/state/cluster-identity.ts';
+import type { Replica } from '../../src/consensus/state/replica.ts';
+import type { ClusterId, Effect, Envelope, Fact } from '../../src/consensus/state/types.ts';
 import {
   clusterId,
   directoryOf,

@@ -1,13 +1,13 @@
 import test from 'ava';
-import { holds, lastPosition, termAt } from '../../src/consensus/log.ts';
-import type { Replica } from '../../src/consensus/replica.ts';
+import { holds, lastPosition, termAt } from '../../src/consensus/state/log.ts';
+import type { Replica } from '../../src/consensus/state/replica.ts';
 import type {
   Effect,
   LogIndex,
   MessageBody,
   Position,
   PullRefused,
-} from '../../src/consensus/types.ts';
+} from '../../src/consensus/state/types.ts';
 import {
   at,
   fact,

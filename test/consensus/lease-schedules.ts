@@ -1,7 +1,7 @@
-import { horizonOf } from '../../src/consensus/freshness.ts';
-import { leaseRemainingMs } from '../../src/consensus/leases.ts';
-import type { Replica } from '../../src/consensus/replica.ts';
-import type { Effect, Fact, Term } from '../../src/consensus/types.ts';
+import { horizonOf } from '../../src/consensus/reads/bounded-staleness.ts';
+import { leaseRemainingMs } from '../../src/consensus/reads/leader-lease.ts';
+import type { Replica } from '../../src/consensus/state/replica.ts';
+import type { Effect, Fact, Term } from '../../src/consensus/state/types.ts';
 import { type Demand, unmetOf } from './demand.ts';
 import {
   at,

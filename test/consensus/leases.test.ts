@@ -1,9 +1,9 @@
 import test from 'ava';
-import { horizonOf, learnHorizon, staleMsOf } from '../../src/consensus/freshness.ts';
-import { leaseRemainingMs } from '../../src/consensus/leases.ts';
-import { nextDeadline } from '../../src/consensus/protocol.ts';
-import type { Replica } from '../../src/consensus/replica.ts';
-import type { Term } from '../../src/consensus/types.ts';
+import { nextDeadline } from '../../src/consensus/index.ts';
+import { horizonOf, learnHorizon, staleMsOf } from '../../src/consensus/reads/bounded-staleness.ts';
+import { leaseRemainingMs } from '../../src/consensus/reads/leader-lease.ts';
+import type { Replica } from '../../src/consensus/state/replica.ts';
+import type { Term } from '../../src/consensus/state/types.ts';
 import {
   answersIn,
   at,

@@ -1,6 +1,6 @@
 import test from 'ava';
-import { createLog, holds, newestWithin, termAt } from '../../src/consensus/log.ts';
-import type { LogIndex, Term } from '../../src/consensus/types.ts';
+import { createLog, holds, newestWithin, termAt } from '../../src/consensus/state/log.ts';
+import type { LogIndex, Term } from '../../src/consensus/state/types.ts';
 import { at, entriesOf } from './fixtures.ts';
 
 /** Entries 8 to 12 of terms 2 2 2 5 5; the base is the first of them, as after a restart. */

@@ -1,5 +1,5 @@
-import type { Replica } from '../../src/consensus/replica.ts';
-import type { Effect, Position, Remembered, Term } from '../../src/consensus/types.ts';
+import type { Replica } from '../../src/consensus/state/replica.ts';
+import type { Effect, Position, Remembered, Term } from '../../src/consensus/state/types.ts';
 import type { Demand } from './demand.ts';
 import {
   applyAll,

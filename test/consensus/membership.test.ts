@@ -1,9 +1,9 @@
 import test from 'ava';
 import { createReplica, nothingRemembered } from '../../src/consensus/create-replica.ts';
-import { noPosition } from '../../src/consensus/position.ts';
-import type { Replica } from '../../src/consensus/replica.ts';
+import { noPosition } from '../../src/consensus/state/position.ts';
+import type { Replica } from '../../src/consensus/state/replica.ts';
+import type { Config, DirectoryId, Effect, Fact } from '../../src/consensus/state/types.ts';
 import { step } from '../../src/consensus/step.ts';
-import type { Config, DirectoryId, Effect, Fact } from '../../src/consensus/types.ts';
 import {
   clusterId,
   directoryOf,

@@ -1,7 +1,7 @@
-import { nextIncarnation } from '../../src/consensus/incarnation.ts';
-import { holds, lastPosition } from '../../src/consensus/log.ts';
-import type { Replica } from '../../src/consensus/replica.ts';
-import type { Effect, Fact, Position, Term } from '../../src/consensus/types.ts';
+import { nextIncarnation } from '../../src/consensus/state/incarnation.ts';
+import { holds, lastPosition } from '../../src/consensus/state/log.ts';
+import type { Replica } from '../../src/consensus/state/replica.ts';
+import type { Effect, Fact, Position, Term } from '../../src/consensus/state/types.ts';
 import { type Demand, unmetOf } from './demand.ts';
 import {
   at,

@@ -1,6 +1,6 @@
 import test from 'ava';
-import { nextDeadline } from '../../src/consensus/protocol.ts';
-import type { Replica } from '../../src/consensus/replica.ts';
+import { nextDeadline } from '../../src/consensus/index.ts';
+import type { Replica } from '../../src/consensus/state/replica.ts';
 import type {
   Effect,
   Entry,
@@ -8,7 +8,7 @@ import type {
   PullBatch,
   PullRefused,
   Term,
-} from '../../src/consensus/types.ts';
+} from '../../src/consensus/state/types.ts';
 import {
   at,
   entriesOf,

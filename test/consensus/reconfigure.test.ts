@@ -1,7 +1,7 @@
 import test from 'ava';
-import { leaseRemainingMs } from '../../src/consensus/leases.ts';
-import type { Replica } from '../../src/consensus/replica.ts';
-import type { Effect, Fact, Member, MemberChange } from '../../src/consensus/types.ts';
+import { leaseRemainingMs } from '../../src/consensus/reads/leader-lease.ts';
+import type { Replica } from '../../src/consensus/state/replica.ts';
+import type { Effect, Fact, Member, MemberChange } from '../../src/consensus/state/types.ts';
 import {
   answersIn,
   applyAll,

@@ -1,8 +1,8 @@
 import test from 'ava';
-import { noPosition } from '../../src/consensus/position.ts';
-import { noteRemoval } from '../../src/consensus/recovery.ts';
-import type { Replica } from '../../src/consensus/replica.ts';
-import type { Effect, Fact, Position, Term } from '../../src/consensus/types.ts';
+import { noteRemoval } from '../../src/consensus/recovery/log-loss.ts';
+import { noPosition } from '../../src/consensus/state/position.ts';
+import type { Replica } from '../../src/consensus/state/replica.ts';
+import type { Effect, Fact, Position, Term } from '../../src/consensus/state/types.ts';
 import {
   at,
   directoryOf,

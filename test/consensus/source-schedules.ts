@@ -1,6 +1,10 @@
-import { expectEntries, noteBatch, patienceMs } from '../../src/consensus/patience.ts';
-import type { Replica } from '../../src/consensus/replica.ts';
-import type { Effect, Fact, Term } from '../../src/consensus/types.ts';
+import {
+  expectEntries,
+  noteBatch,
+  patienceMs,
+} from '../../src/consensus/replication/pull-timeout.ts';
+import type { Replica } from '../../src/consensus/state/replica.ts';
+import type { Effect, Fact, Term } from '../../src/consensus/state/types.ts';
 import { type Demand, unmetOf } from './demand.ts';
 import {
   at,

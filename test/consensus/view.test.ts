@@ -1,5 +1,5 @@
 import test from 'ava';
-import { view } from '../../src/consensus/protocol.ts';
+import { view } from '../../src/consensus/index.ts';
 import {
   fact,
   happen,

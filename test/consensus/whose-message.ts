@@ -1,5 +1,6 @@
-import { leapMax } from '../../src/consensus/plausible.ts';
-import type { Replica } from '../../src/consensus/replica.ts';
+import { countMax } from '../../src/common/types.ts';
+import { leapMax } from '../../src/consensus/gossip/bounds-check.ts';
+import type { Replica } from '../../src/consensus/state/replica.ts';
 import type {
   ClusterId,
   Config,
@@ -9,8 +10,7 @@ import type {
   Fact,
   Message,
   MessageBody,
-} from '../../src/consensus/types.ts';
-import { countMax } from '../../src/words.ts';
+} from '../../src/consensus/state/types.ts';
 import { type Demand, unmetOf } from './demand.ts';
 import {
   at,

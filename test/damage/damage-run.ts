@@ -1,9 +1,9 @@
 import { cpSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { basename, join } from 'node:path';
-import { backup } from '../../src/cli/backup.ts';
-import { restoreBackup } from '../../src/cli/restore-backup.ts';
-import { StartupError } from '../../src/errors/startup-error.ts';
-import { Random } from '../../src/simulation/random.ts';
+import { backup } from '../../src/cli/backup/backup.ts';
+import { restoreBackup } from '../../src/cli/backup/restore-backup.ts';
+import { StartupError } from '../../src/common/errors/startup-error.ts';
+import { Random } from '../../src/simulation/core/random.ts';
 import { until } from '../fixtures/until.ts';
 import { Acknowledged, WrongAnswer } from './acknowledged.ts';
 import { HostedCluster, ids } from './hosted-cluster.ts';

@@ -8,7 +8,7 @@ export async function forkDamage(
   options: { readonly seed: number; readonly count: number },
   onTrial: (trial: Trial) => void,
 ): Promise<string[]> {
-  const path = fileURLToPath(new URL('damage-process.js', import.meta.url));
+  const path = fileURLToPath(new URL('./damage-process.js', import.meta.url));
   const child = fork(path, [String(options.seed), String(options.count)], {
     stdio: ['ignore', 'ignore', 'pipe', 'ipc'],
     execArgv: ['--enable-source-maps'],

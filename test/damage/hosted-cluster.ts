@@ -9,12 +9,12 @@ import {
 } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
+import { StartupError } from '../../src/common/errors/startup-error.ts';
 import { serverSettings } from '../../src/config/environment.ts';
 import {
   type LoadedConfiguration,
   loadConfiguration,
 } from '../../src/config/load-configuration.ts';
-import { StartupError } from '../../src/errors/startup-error.ts';
 import { type RunningGateway, runGateway } from '../../src/gateway/run-gateway.ts';
 import { type RunningServer, runServer } from '../../src/server/run-server.ts';
 import { freePorts } from '../fixtures/free-ports.ts';

@@ -1,9 +1,9 @@
 import { cpSync, existsSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
-import type { Random } from '../../src/simulation/random.ts';
-import { nodeFileSystem } from '../../src/storage/file-system.ts';
-import { DurableJsonAdapter, Metadata } from '../../src/storage/metadata.ts';
-import { newDocument } from '../../src/storage/metadata-document.ts';
+import type { Random } from '../../src/simulation/core/random.ts';
+import { nodeFileSystem } from '../../src/storage/fs/file-system.ts';
+import { DurableJsonAdapter, Metadata } from '../../src/storage/metadata/metadata.ts';
+import { newDocument } from '../../src/storage/metadata/metadata-document.ts';
 
 /** The directories that a mutation can take something from. */
 export type Scene = {

@@ -1,7 +1,7 @@
 import { randomUUID } from 'node:crypto';
 import { join } from 'node:path';
 import test from 'ava';
-import { type ClusterError, connect, type TransactAnswer } from '../../src/client/index.ts';
+import { type ClusterError, connect, type TransactAnswer } from '../../src/sdk/client.ts';
 import { append, only } from '../fixtures/commands.ts';
 import { TestCluster } from '../fixtures/test-cluster.ts';
 import { until } from '../fixtures/until.ts';

@@ -2,8 +2,8 @@ import { mkdtempSync, readFileSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import type { ExecutionContext } from 'ava';
-import { DockerDriver } from '../../src/agent/containers/docker-driver.ts';
-import type { Running, Work } from '../../src/agent/driver.ts';
+import { DockerDriver } from '../../src/orchestrator/drivers/container/docker-driver.ts';
+import type { Running, Work } from '../../src/orchestrator/spec/driver.ts';
 import type { Podman } from '../fixtures/podman.ts';
 import { until } from '../fixtures/until.ts';
 

@@ -1,6 +1,6 @@
 import type { ExecutionContext } from 'ava';
-import { startOf } from '../../src/agent/processes/process-record.ts';
 import type { Instance } from '../../src/machines/services/instance.ts';
+import { startOf } from '../../src/orchestrator/drivers/process/process-record.ts';
 import { Fleet } from '../fixtures/fleet.ts';
 import { freePorts } from '../fixtures/free-ports.ts';
 import type { Podman } from '../fixtures/podman.ts';

@@ -1,6 +1,6 @@
 import { Client, credentials } from '@grpc/grpc-js';
 import test, { type ExecutionContext } from 'ava';
-import { Raft } from '../../src/transport/proto-definitions.ts';
+import { Raft } from '../../src/transport/grpc/proto-definitions.ts';
 import { TestCluster } from '../fixtures/test-cluster.ts';
 import { until } from '../fixtures/until.ts';
 

@@ -3,7 +3,7 @@ import { mkdirSync, mkdtempSync, rmSync, statfsSync, symlinkSync, writeFileSync 
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import type { ExecutionContext } from 'ava';
-import { mebibyte } from '../../src/words.ts';
+import { mebibyte } from '../../src/common/types.ts';
 import { missingNamespaces, testUnless } from '../fixtures/prerequisites.ts';
 import { TestCluster } from '../fixtures/test-cluster.ts';
 import { until } from '../fixtures/until.ts';

@@ -1,5 +1,5 @@
 import test from 'ava';
-import { mebibyte } from '../../src/words.ts';
+import { mebibyte } from '../../src/common/types.ts';
 import { TestCluster } from '../fixtures/test-cluster.ts';
 import { until } from '../fixtures/until.ts';
 

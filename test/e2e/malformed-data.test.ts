@@ -3,10 +3,14 @@ import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { Client, credentials } from '@grpc/grpc-js';
 import test, { type ExecutionContext } from 'ava';
-import { connect, TextKeys } from '../../src/client/index.ts';
-import type { ClusterError } from '../../src/errors/cluster-error.ts';
-import { Random } from '../../src/simulation/random.ts';
-import { ClientToServer, Raft, ServerToServer } from '../../src/transport/proto-definitions.ts';
+import type { ClusterError } from '../../src/common/errors/cluster-error.ts';
+import { connect, TextKeys } from '../../src/sdk/client.ts';
+import { Random } from '../../src/simulation/core/random.ts';
+import {
+  ClientToServer,
+  Raft,
+  ServerToServer,
+} from '../../src/transport/grpc/proto-definitions.ts';
 import { mutateBytes } from '../codec/mutate-bytes.ts';
 import { append, only } from '../fixtures/commands.ts';
 import { testUnless } from '../fixtures/prerequisites.ts';

@@ -1,7 +1,7 @@
 import { readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import test from 'ava';
-import { ServerConnection } from '../../src/client/server-connection.ts';
+import { ServerConnection } from '../../src/client/connection/server-connection.ts';
 import { keyAt } from '../fixtures/commands.ts';
 import { nameOnly, TestCluster } from '../fixtures/test-cluster.ts';
 import { until } from '../fixtures/until.ts';

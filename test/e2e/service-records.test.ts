@@ -1,7 +1,7 @@
 import { existsSync, readdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import test from 'ava';
-import { hasGroup, recordsIn } from '../../src/agent/processes/process-record.ts';
+import { hasGroup, recordsIn } from '../../src/orchestrator/drivers/process/process-record.ts';
 import { TestCluster } from '../fixtures/test-cluster.ts';
 import { until } from '../fixtures/until.ts';
 

@@ -4,9 +4,9 @@ import { join, resolve } from 'node:path';
 import { pathToFileURL } from 'node:url';
 import { promisify } from 'node:util';
 import test from 'ava';
-import type * as ClientModule from '../../src/client/index.ts';
-import { knownLevel } from '../../src/machines/transaction.ts';
-import { version } from '../../src/package.ts';
+import { version } from '../../src/common/platform/package.ts';
+import { knownLevel } from '../../src/machines/runtime/transaction.ts';
+import type * as ClientModule from '../../src/sdk/client.ts';
 import { nextLevel, nextVersion, secondBuild } from '../fixtures/second-build.ts';
 import { TestCluster } from '../fixtures/test-cluster.ts';
 import { until } from '../fixtures/until.ts';
@@ -22,7 +22,7 @@ test.serial(
     const folder = secondBuild('second-build');
     t.teardown(() => rmSync(folder, { recursive: true, force: true }));
     const next = join(folder, 'dist/src/cli/main.js');
-    const client = resolve(folder, 'dist/src/client/index.js');
+    const client = resolve(folder, 'dist/src/sdk/client.js');
     const { connect } = (await import(pathToFileURL(client).href)) as typeof ClientModule;
 
     const limits = { snapshotIntervalBytes: 100_000 };

@@ -1,7 +1,7 @@
 import { readFileSync } from 'node:fs';
 import { Agent, get, type IncomingMessage } from 'node:http';
 import test from 'ava';
-import { mebibyte } from '../../src/words.ts';
+import { mebibyte } from '../../src/common/types.ts';
 import { memoryOf } from '../bench/processes.ts';
 import { TestCluster } from '../fixtures/test-cluster.ts';
 import { until } from '../fixtures/until.ts';

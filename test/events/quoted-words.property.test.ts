@@ -1,6 +1,6 @@
 import test from 'ava';
 import fc from 'fast-check';
-import { quoted, UnfinishedLine, wordsOf } from '../../src/events/quoted-words.ts';
+import { quoted, UnfinishedLine, wordsOf } from '../../src/common/tokenize.ts';
 
 test('words are separated by blanks, and quotes hold them together', t => {
   t.deepEqual(wordsOf('  SET  a "hello world" '), ['SET', 'a', 'hello world']);

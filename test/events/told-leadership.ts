@@ -1,6 +1,6 @@
-import type { ClusterEvent } from '../../src/events/cluster-event.ts';
-import { ProtocolSentences } from '../../src/events/protocol-sentences.ts';
-import type { NodeId, Term } from '../../src/words.ts';
+import type { ClusterEvent } from '../../src/common/events/cluster-event.ts';
+import { ProtocolSentences } from '../../src/common/events/dump-messages.ts';
+import type { NodeId, Term } from '../../src/common/types.ts';
 
 const term = 2 as Term;
 const won: ClusterEvent = { type: 'electionWon', term };

@@ -2,9 +2,9 @@ import { once } from 'node:events';
 import { connect, type Socket } from 'node:net';
 import { text } from 'node:stream/consumers';
 import test, { type ExecutionContext } from 'ava';
-import { isWholeDocument } from '../../src/compose/read-deployment.ts';
-import { DeploymentDoor } from '../../src/gateway/deployment-door.ts';
-import { writtenDeployment } from '../../src/gateway/written-deployment.ts';
+import { writtenDeployment } from '../../src/gateway/services/parse-deployment.ts';
+import { DeploymentDoor } from '../../src/gateway/services/tcp-listener.ts';
+import { isWholeDocument } from '../../src/orchestrator/compose/read-deployment.ts';
 import { badDocuments } from '../compose/bad-documents.ts';
 import { until } from '../fixtures/until.ts';
 

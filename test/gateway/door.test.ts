@@ -2,10 +2,10 @@ import type { RequestListener, Server } from 'node:http';
 import { type AddressInfo, connect, type Socket } from 'node:net';
 import test from 'ava';
 import type { ClusterClient } from '../../src/client/cluster-client.ts';
-import { ClusterError } from '../../src/errors/cluster-error.ts';
+import { ClusterError } from '../../src/common/errors/cluster-error.ts';
 import { createApp } from '../../src/gateway/app.ts';
-import { createDoor, type DoorLimits, doorLimits } from '../../src/gateway/door.ts';
-import { Turnstile } from '../../src/gateway/turnstile.ts';
+import { Turnstile } from '../../src/gateway/http/guards/concurrency-limiter.ts';
+import { createDoor, type DoorLimits, doorLimits } from '../../src/gateway/http/server.ts';
 import { until } from '../fixtures/until.ts';
 import { JobsApp } from './jobs-app.ts';
 

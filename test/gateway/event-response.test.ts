@@ -2,7 +2,7 @@ import { once } from 'node:events';
 import { createServer } from 'node:http';
 import { type AddressInfo, connect } from 'node:net';
 import test from 'ava';
-import { EventResponse } from '../../src/gateway/event-response.ts';
+import { EventResponse } from '../../src/gateway/http/sse-response.ts';
 import { checkEventResponses } from './event-responses.ts';
 
 test('after its last word nothing is written to a watcher, whether it reads or not', t => {

@@ -1,5 +1,5 @@
 import { Writable } from 'node:stream';
-import { EventResponse } from '../../src/gateway/event-response.ts';
+import { EventResponse } from '../../src/gateway/http/sse-response.ts';
 
 /* A watcher that does not read, for the tests and for planted bugs. */
 

@@ -1,7 +1,7 @@
 import { readFileSync } from 'node:fs';
 import test from 'ava';
-import { figuresOf } from '../../src/machines/frame/figures.ts';
-import { createReplicatedState } from '../../src/machines/frame/replicated-state.ts';
+import { figuresOf } from '../../src/machines/runtime/metrics.ts';
+import { createReplicatedState } from '../../src/machines/runtime/replicated-state.ts';
 import { sharedCluster } from '../fixtures/shared-cluster.ts';
 import { until } from '../fixtures/until.ts';
 

@@ -1,6 +1,6 @@
 import { request } from 'node:http';
 import test from 'ava';
-import { exposureOf } from '../../src/gateway/known-host.ts';
+import { exposureOf } from '../../src/gateway/http/guards/host-check.ts';
 import { Owner } from '../fixtures/owner.ts';
 import { TestCluster } from '../fixtures/test-cluster.ts';
 import { checkHosts } from './known-hosts.ts';

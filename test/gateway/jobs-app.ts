@@ -1,15 +1,15 @@
 import type { RequestListener } from 'node:http';
 import type { ClusterClient } from '../../src/client/cluster-client.ts';
-import type { WatchOptions } from '../../src/client/cluster-watch.ts';
-import { RestingJobs } from '../../src/client/resting-jobs.ts';
+import { RestingJobs } from '../../src/client/jobs/completion-waiters.ts';
+import type { WatchOptions } from '../../src/client/watch/cluster-watch.ts';
 import { createApp } from '../../src/gateway/app.ts';
-import type { GatewayContext } from '../../src/gateway/context.ts';
-import { Turnstile } from '../../src/gateway/turnstile.ts';
-import type { Idempotency } from '../../src/machines/frame/command.ts';
-import type { TakerWanting } from '../../src/machines/jobs/working.ts';
-import type { QueryAnswer, QueryFields, QueryName } from '../../src/machines/machines.ts';
-import { answerQuery, changesAfter } from '../../src/machines/query.ts';
-import type { Transaction } from '../../src/machines/transaction.ts';
+import type { GatewayContext } from '../../src/gateway/http/context.ts';
+import { Turnstile } from '../../src/gateway/http/guards/concurrency-limiter.ts';
+import type { TakerWanting } from '../../src/machines/jobs/worker-operations.ts';
+import type { Idempotency } from '../../src/machines/runtime/command.ts';
+import { answerQuery, changesAfter } from '../../src/machines/runtime/query.ts';
+import type { QueryAnswer, QueryFields, QueryName } from '../../src/machines/runtime/registry.ts';
+import type { Transaction } from '../../src/machines/runtime/transaction.ts';
 import { type Asked, askApp, type Told } from '../fixtures/without-socket.ts';
 import { LogOn } from '../machines/frame/log-on.ts';
 

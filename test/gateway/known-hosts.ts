@@ -1,4 +1,4 @@
-import { isKnownHost } from '../../src/gateway/known-host.ts';
+import { isKnownHost } from '../../src/gateway/http/guards/host-check.ts';
 
 const allowed = ['raft.example.com', 'Gateway'];
 const known = [

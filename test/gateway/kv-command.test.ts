@@ -2,10 +2,10 @@ import { execFile } from 'node:child_process';
 import { join } from 'node:path';
 import { promisify } from 'node:util';
 import test from 'ava';
-import { kvHelp, runKvCommand } from '../../src/cli/kv-commands.ts';
-import { splitFlags, WrongUsage } from '../../src/cli/kv-flags.ts';
-import { type ClusterClient, connect, TextKeys } from '../../src/client/index.ts';
-import { wordsOf } from '../../src/events/quoted-words.ts';
+import { kvHelp, runKvCommand } from '../../src/cli/kv/kv-commands.ts';
+import { splitFlags, WrongUsage } from '../../src/cli/kv/kv-flags.ts';
+import { wordsOf } from '../../src/common/tokenize.ts';
+import { type ClusterClient, connect, TextKeys } from '../../src/sdk/client.ts';
 import { sharedCluster } from '../fixtures/shared-cluster.ts';
 
 const { ask, started } = sharedCluster(test);

@@ -2,7 +2,7 @@ import { once } from 'node:events';
 import { PassThrough, Readable } from 'node:stream';
 import { text } from 'node:stream/consumers';
 import test from 'ava';
-import { toLogEvents } from '../../src/gateway/log-events.ts';
+import { toLogEvents } from '../../src/gateway/services/log-events.ts';
 import { until } from '../fixtures/until.ts';
 
 test('each log line becomes one event, however it is chunked', async t => {

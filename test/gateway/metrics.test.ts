@@ -1,6 +1,6 @@
 import test from 'ava';
-import type { ClusterView } from '../../src/client/cluster-view.ts';
-import { GatewayMetrics } from '../../src/gateway/metrics.ts';
+import type { ClusterView } from '../../src/client/cluster/cluster-view.ts';
+import { GatewayMetrics } from '../../src/gateway/http/metrics/metrics.ts';
 import { openTurnstile } from './jobs-app.ts';
 
 const members = (...ids: readonly string[]): ClusterView =>

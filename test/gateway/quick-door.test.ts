@@ -5,7 +5,7 @@ import { text } from 'node:stream/consumers';
 import { gzipSync } from 'node:zlib';
 import test, { type ExecutionContext } from 'ava';
 import { createApp, createKoaApp, routes } from '../../src/gateway/app.ts';
-import { finderOf } from '../../src/gateway/quick-door.ts';
+import { finderOf } from '../../src/gateway/http/fast-path.ts';
 import { bodyMaxBytes, JobsApp } from './jobs-app.ts';
 
 /* The quick door and Koa answer alike, whatever comes. */

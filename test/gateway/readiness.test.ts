@@ -1,5 +1,5 @@
 import test from 'ava';
-import { assertReady } from '../../src/gateway/readiness.ts';
+import { assertReady } from '../../src/gateway/cluster/readiness.ts';
 import { viewOf } from '../client/health-cases.ts';
 
 const view = viewOf({

@@ -1,5 +1,5 @@
 import test from 'ava';
-import { utf8BytesOf } from '../../src/codec/byte-string.ts';
+import { utf8BytesOf } from '../../src/common/codec/byte-string.ts';
 import type { NodeStanding } from '../../src/machines/services/node.ts';
 import type { ServicesState } from '../../src/machines/services/state.ts';
 import { badDocuments } from '../compose/bad-documents.ts';

@@ -1,14 +1,14 @@
 import { setImmediate as turn } from 'node:timers/promises';
 import test from 'ava';
-import { endOfPrefix, utf8BytesOf } from '../../src/codec/byte-string.ts';
-import { ClusterError } from '../../src/errors/cluster-error.ts';
+import { type KeyChange, keyWords } from '../../src/api/watch-events.ts';
+import { endOfPrefix, utf8BytesOf } from '../../src/common/codec/byte-string.ts';
+import { ClusterError } from '../../src/common/errors/cluster-error.ts';
 import {
   type OpenWatch,
   SharedWatch,
   type WatchReader,
   type WatchSubject,
-} from '../../src/gateway/shared-watch.ts';
-import { type KeyChange, keyWords } from '../../src/gateway/watch-words.ts';
+} from '../../src/gateway/watch/shared-watch.ts';
 import { until } from '../fixtures/until.ts';
 import { checkWords } from './words-check.ts';
 

@@ -1,7 +1,7 @@
 import test from 'ava';
-import { nearestName } from '../../src/errors/nearest-name.ts';
+import { nearestName } from '../../src/common/errors/did-you-mean.ts';
 import { routes } from '../../src/gateway/app.ts';
-import { writtenPath } from '../../src/gateway/route.ts';
+import { writtenPath } from '../../src/gateway/http/route.ts';
 import { Owner } from '../fixtures/owner.ts';
 import { TestCluster } from '../fixtures/test-cluster.ts';
 

@@ -1,12 +1,12 @@
 import { isDeepStrictEqual } from 'node:util';
-import { type ByteString, utf8BytesOf } from '../../src/codec/byte-string.ts';
-import { contentType, servedType } from '../../src/gateway/content-type.ts';
-import { idempotencyOf } from '../../src/gateway/idempotency.ts';
-import { cursorOf, cursorText } from '../../src/gateway/key-cursor.ts';
-import { problemOfBounds } from '../../src/gateway/key-range.ts';
-import { type KeyChange, keyWords } from '../../src/gateway/watch-words.ts';
-import { keyMaxBytes } from '../../src/machines/keys/item.ts';
-import { lockKey } from '../../src/machines/keys/reserved.ts';
+import { type KeyChange, keyWords } from '../../src/api/watch-events.ts';
+import { type ByteString, utf8BytesOf } from '../../src/common/codec/byte-string.ts';
+import { contentType, servedType } from '../../src/gateway/http/request/content-type.ts';
+import { idempotencyOf } from '../../src/gateway/http/request/idempotency.ts';
+import { cursorOf, cursorText } from '../../src/gateway/kv/key-cursor.ts';
+import { problemOfBounds } from '../../src/gateway/kv/key-range.ts';
+import { keyMaxBytes } from '../../src/machines/kv/item.ts';
+import { lockKey } from '../../src/machines/kv/reserved.ts';
 
 /* What a client server tells apart: requests under one key, pages, and what was there before. */
 

@@ -1,6 +1,6 @@
 import test from 'ava';
-import type { Exchange } from '../../src/gateway/exchange.ts';
-import { Turnstile } from '../../src/gateway/turnstile.ts';
+import type { Exchange } from '../../src/gateway/http/exchange.ts';
+import { Turnstile } from '../../src/gateway/http/guards/concurrency-limiter.ts';
 
 /** What becomes of those that were let in. */
 type End = 'answered' | 'refused' | 'never whole' | 'left to wait';

@@ -1,5 +1,5 @@
-import { utf8BytesOf } from '../../src/codec/byte-string.ts';
-import { type KeyChange, keyWords, messageOf, newsIn } from '../../src/gateway/watch-words.ts';
+import { type KeyChange, keyWords, messageOf, newsIn } from '../../src/api/watch-events.ts';
+import { utf8BytesOf } from '../../src/common/codec/byte-string.ts';
 
 const through = 9;
 /** Revisions with several changes, and such as are none of ours. */

@@ -1,16 +1,16 @@
 import assert from 'node:assert/strict';
-import { view } from '../../src/consensus/protocol.ts';
-import type { MonotonicMs } from '../../src/consensus/types.ts';
-import { idempotencyFigures, notAdmitted } from '../../src/host/admission.ts';
-import type { HostContext } from '../../src/host/host-context.ts';
-import { type Command, encodeCommand } from '../../src/machines/frame/command.ts';
+import { view } from '../../src/consensus/index.ts';
+import type { MonotonicMs } from '../../src/consensus/state/types.ts';
+import { idempotencyFigures, notAdmitted } from '../../src/host/core/admission.ts';
+import type { HostContext } from '../../src/host/core/host-context.ts';
+import { jobs } from '../../src/machines/jobs/machine.ts';
+import { type Command, encodeCommand } from '../../src/machines/runtime/command.ts';
+import { bytesPerUse } from '../../src/machines/runtime/idempotency-table.ts';
 import {
   applyEntry,
   createReplicatedState,
   stateLimits,
-} from '../../src/machines/frame/replicated-state.ts';
-import { bytesPerUse } from '../../src/machines/frame/use-table.ts';
-import { jobs } from '../../src/machines/jobs/jobs.ts';
+} from '../../src/machines/runtime/replicated-state.ts';
 import { happen, makeLeader, ofType, replica } from '../consensus/fixtures.ts';
 import type { Case } from '../fixtures/cases.ts';
 

@@ -1,9 +1,9 @@
 import test from 'ava';
-import { ApplyLoop } from '../../src/host/apply-loop.ts';
-import { createReplicatedState } from '../../src/machines/frame/replicated-state.ts';
-import { processTimers } from '../../src/server/real-world.ts';
-import { MemoryStore } from '../../src/storage/memory-store.ts';
-import type { LogIndex } from '../../src/words.ts';
+import type { LogIndex } from '../../src/common/types.ts';
+import { ApplyLoop } from '../../src/host/core/apply-loop.ts';
+import { createReplicatedState } from '../../src/machines/runtime/replicated-state.ts';
+import { processTimers } from '../../src/server/lifecycle/environment.ts';
+import { MemoryStore } from '../../src/storage/log/memory-store.ts';
 import { entriesOf } from '../consensus/fixtures.ts';
 import { until } from '../fixtures/until.ts';
 

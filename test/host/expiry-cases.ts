@@ -1,24 +1,24 @@
 import assert from 'node:assert/strict';
-import { utf8BytesOf } from '../../src/codec/byte-string.ts';
-import type { Entry, MonotonicMs, WallMs } from '../../src/consensus/types.ts';
+import { utf8BytesOf } from '../../src/common/codec/byte-string.ts';
+import type { Entry, MonotonicMs, WallMs } from '../../src/consensus/state/types.ts';
+import { Host } from '../../src/host/core/host.ts';
+import type { HostContext } from '../../src/host/core/host-context.ts';
+import { Requests } from '../../src/host/core/pending-requests.ts';
 import { Expiry } from '../../src/host/expiry.ts';
-import { Host } from '../../src/host/host.ts';
-import type { HostContext } from '../../src/host/host-context.ts';
-import { Requests } from '../../src/host/requests.ts';
-import { type Command, decodeCommand, encodeCommand } from '../../src/machines/frame/command.ts';
-import {
-  applyEntry,
-  createReplicatedState,
-  type ReplicatedState,
-  stateLimits,
-} from '../../src/machines/frame/replicated-state.ts';
 import { usualBytesMax } from '../../src/machines/jobs/state.ts';
 import {
   type KeysState,
   keysSlot,
   oldestRevision,
   usualLimits,
-} from '../../src/machines/keys/state.ts';
+} from '../../src/machines/kv/state.ts';
+import { type Command, decodeCommand, encodeCommand } from '../../src/machines/runtime/command.ts';
+import {
+  applyEntry,
+  createReplicatedState,
+  type ReplicatedState,
+  stateLimits,
+} from '../../src/machines/runtime/replicated-state.ts';
 import { makeLeader, replica } from '../consensus/fixtures.ts';
 import type { Case } from '../fixtures/cases.ts';
 

@@ -1,6 +1,6 @@
-import { gapBeforeLog, journalOf } from '../../src/host/journal-reader.ts';
-import { createReplicatedState } from '../../src/machines/frame/replicated-state.ts';
-import { journalSlot } from '../../src/machines/journal/journal.ts';
+import { gapBeforeLog, journalOf } from '../../src/host/core/journal-reader.ts';
+import { journalSlot } from '../../src/machines/journal/machine.ts';
+import { createReplicatedState } from '../../src/machines/runtime/replicated-state.ts';
 
 /**
  * A log that begins behind objects which no archive holds: others are asked for those objects and no

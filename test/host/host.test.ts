@@ -1,6 +1,6 @@
 import test from 'ava';
-import type { Event, MonotonicMs, WallMs } from '../../src/consensus/types.ts';
-import { Host } from '../../src/host/host.ts';
+import type { Event, MonotonicMs, WallMs } from '../../src/consensus/state/types.ts';
+import { Host } from '../../src/host/core/host.ts';
 import { makeLeader, replica } from '../consensus/fixtures.ts';
 
 /** A host whose clocks and timers the test holds. */

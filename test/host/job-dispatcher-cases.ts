@@ -1,9 +1,9 @@
 import assert from 'node:assert/strict';
-import { type Desk, JobDispatcher } from '../../src/host/job-dispatcher.ts';
-import { type Command, decodeCommand, encodeCommand } from '../../src/machines/frame/command.ts';
-import { applyEntry, createReplicatedState } from '../../src/machines/frame/replicated-state.ts';
+import { type Desk, JobDispatcher } from '../../src/host/jobs/dispatcher.ts';
 import type { JobsState } from '../../src/machines/jobs/state.ts';
-import type { Operation } from '../../src/machines/machines.ts';
+import { type Command, decodeCommand, encodeCommand } from '../../src/machines/runtime/command.ts';
+import type { Operation } from '../../src/machines/runtime/registry.ts';
+import { applyEntry, createReplicatedState } from '../../src/machines/runtime/replicated-state.ts';
 import type { Case } from '../fixtures/cases.ts';
 import { addingJob, alone, only } from '../fixtures/commands.ts';
 

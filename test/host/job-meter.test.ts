@@ -1,8 +1,8 @@
 import test from 'ava';
-import { utf8BytesOf } from '../../src/codec/byte-string.ts';
-import type { MonotonicMs, WallMs } from '../../src/consensus/types.ts';
-import { JobMeter } from '../../src/host/job-meter.ts';
-import type { Operation } from '../../src/machines/machines.ts';
+import { utf8BytesOf } from '../../src/common/codec/byte-string.ts';
+import type { MonotonicMs, WallMs } from '../../src/consensus/state/types.ts';
+import { JobMeter } from '../../src/host/jobs/metrics.ts';
+import type { Operation } from '../../src/machines/runtime/registry.ts';
 import { LogOn } from '../machines/frame/log-on.ts';
 
 const job = {

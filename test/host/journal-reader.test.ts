@@ -1,5 +1,5 @@
 import test from 'ava';
-import { batchesFrom, UnreadableObjects } from '../../src/host/journal-reader.ts';
+import { batchesFrom, UnreadableObjects } from '../../src/host/core/journal-reader.ts';
 import { checkGap } from './gap-check.ts';
 import { checkJournalReading, PostedObjects, readDuring } from './journal-runs.ts';
 

@@ -1,7 +1,13 @@
-import { utf8BytesOf } from '../../src/codec/byte-string.ts';
-import type { Entry, LogIndex, MonotonicMs, Term, WallMs } from '../../src/consensus/types.ts';
+import { utf8BytesOf } from '../../src/common/codec/byte-string.ts';
+import type {
+  Entry,
+  LogIndex,
+  MonotonicMs,
+  Term,
+  WallMs,
+} from '../../src/consensus/state/types.ts';
 import type { ArchivedBatch } from '../../src/formats/journal-batch.ts';
-import { Compactor } from '../../src/host/compactor.ts';
+import { Compactor } from '../../src/host/core/compactor.ts';
 import {
   archivable,
   batchesFrom,
@@ -11,15 +17,15 @@ import {
   journalOf,
   readJournal,
   UnreadableObjects,
-} from '../../src/host/journal-reader.ts';
-import { type Command, encodeCommand } from '../../src/machines/frame/command.ts';
-import { applyEntry, createReplicatedState } from '../../src/machines/frame/replicated-state.ts';
-import { captureState, StateBuilder } from '../../src/machines/frame/state-records.ts';
-import type { Operation } from '../../src/machines/machines.ts';
-import { Random } from '../../src/simulation/random.ts';
-import type { SeqRange } from '../../src/storage/archive-floor.ts';
-import { JournalArchive } from '../../src/storage/journal-archive.ts';
-import { MemoryStore } from '../../src/storage/memory-store.ts';
+} from '../../src/host/core/journal-reader.ts';
+import { type Command, encodeCommand } from '../../src/machines/runtime/command.ts';
+import type { Operation } from '../../src/machines/runtime/registry.ts';
+import { applyEntry, createReplicatedState } from '../../src/machines/runtime/replicated-state.ts';
+import { captureState, StateBuilder } from '../../src/machines/runtime/snapshot-records.ts';
+import { Random } from '../../src/simulation/core/random.ts';
+import type { SeqRange } from '../../src/storage/archive/archive-manifest.ts';
+import { JournalArchive } from '../../src/storage/archive/journal-archive.ts';
+import { MemoryStore } from '../../src/storage/log/memory-store.ts';
 import { inOrder, openArchive } from '../storage/archive-damage.ts';
 import { SimulatedDisk } from '../storage/simulated-disk.ts';
 

@@ -1,21 +1,21 @@
 import assert from 'node:assert/strict';
 import { setImmediate as flushPromises } from 'node:timers/promises';
-import { LeaseKeeper } from '../../src/host/lease-keeper.ts';
+import { LeaseKeeper } from '../../src/host/leases/lease-manager.ts';
 import { Queries } from '../../src/host/queries.ts';
-import { encodeCommand } from '../../src/machines/frame/command.ts';
-import { raisedState } from '../../src/machines/frame/raised-state.ts';
-import {
-  applyEntry,
-  createReplicatedState,
-  replaceState,
-} from '../../src/machines/frame/replicated-state.ts';
-import { captureState, StateBuilder } from '../../src/machines/frame/state-records.ts';
 import {
   checkpointLevel,
   keepAliveMarginMs,
   type LeasesState,
 } from '../../src/machines/leases/lease-table.ts';
-import type { Operation } from '../../src/machines/machines.ts';
+import { encodeCommand } from '../../src/machines/runtime/command.ts';
+import type { Operation } from '../../src/machines/runtime/registry.ts';
+import {
+  applyEntry,
+  createReplicatedState,
+  replaceState,
+} from '../../src/machines/runtime/replicated-state.ts';
+import { raisedState } from '../../src/machines/runtime/restored-state.ts';
+import { captureState, StateBuilder } from '../../src/machines/runtime/snapshot-records.ts';
 import type { Case } from '../fixtures/cases.ts';
 
 type Proposal = { payload: Uint8Array; wallMs: number; onApplied?: (isApplied: boolean) => void };

@@ -1,14 +1,14 @@
 import assert from 'node:assert/strict';
-import { DeadlineHeap } from '../../src/host/deadline-heap.ts';
-import { LeaseKeeper } from '../../src/host/lease-keeper.ts';
-import { decodeCommand, encodeCommand } from '../../src/machines/frame/command.ts';
+import { DeadlineHeap } from '../../src/common/collections/deadline-heap.ts';
+import { LeaseKeeper } from '../../src/host/leases/lease-manager.ts';
+import type { KeysState } from '../../src/machines/kv/state.ts';
+import { decodeCommand, encodeCommand } from '../../src/machines/runtime/command.ts';
+import type { Operation } from '../../src/machines/runtime/registry.ts';
 import {
   applyEntry,
   createReplicatedState,
   type ReplicatedState,
-} from '../../src/machines/frame/replicated-state.ts';
-import type { KeysState } from '../../src/machines/keys/state.ts';
-import type { Operation } from '../../src/machines/machines.ts';
+} from '../../src/machines/runtime/replicated-state.ts';
 import type { Case } from '../fixtures/cases.ts';
 import { alone, only } from '../fixtures/commands.ts';
 

@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict';
-import { createCounters } from '../../src/host/counters.ts';
-import type { HostContext } from '../../src/host/host-context.ts';
-import { ReadGate } from '../../src/host/read-gate.ts';
+import { createCounters } from '../../src/host/core/counters.ts';
+import type { HostContext } from '../../src/host/core/host-context.ts';
+import { ReadGate } from '../../src/host/core/read-barrier.ts';
 import type { Case } from '../fixtures/cases.ts';
 
 const leaseMs = 500;

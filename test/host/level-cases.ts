@@ -1,9 +1,9 @@
 import assert from 'node:assert/strict';
-import { notAdmitted } from '../../src/host/admission.ts';
-import { LevelRaiser } from '../../src/host/level-raiser.ts';
-import { type Command, decodeCommand } from '../../src/machines/frame/command.ts';
-import { createReplicatedState } from '../../src/machines/frame/replicated-state.ts';
-import type { Operation } from '../../src/machines/machines.ts';
+import { notAdmitted } from '../../src/host/core/admission.ts';
+import { LevelRaiser } from '../../src/host/core/feature-level.ts';
+import { type Command, decodeCommand } from '../../src/machines/runtime/command.ts';
+import type { Operation } from '../../src/machines/runtime/registry.ts';
+import { createReplicatedState } from '../../src/machines/runtime/replicated-state.ts';
 import type { Case } from '../fixtures/cases.ts';
 import { alone, only } from '../fixtures/commands.ts';
 

@@ -1,11 +1,11 @@
 import test from 'ava';
 import { Queries } from '../../src/host/queries.ts';
-import { encodeCommand } from '../../src/machines/frame/command.ts';
+import { encodeCommand } from '../../src/machines/runtime/command.ts';
 import {
   applyEntry,
   createReplicatedState,
   type ReplicatedState,
-} from '../../src/machines/frame/replicated-state.ts';
+} from '../../src/machines/runtime/replicated-state.ts';
 import { alone, only } from '../fixtures/commands.ts';
 
 const byQuorum = { consistency: 'quorum', maxStalenessMs: 0, minIndex: 0 } as const;

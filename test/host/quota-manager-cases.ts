@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict';
-import type { HostContext } from '../../src/host/host-context.ts';
-import { QuotaManager } from '../../src/host/quota-manager.ts';
-import { quotaLevel } from '../../src/machines/memory-estimate.ts';
+import type { HostContext } from '../../src/host/core/host-context.ts';
+import { QuotaManager } from '../../src/host/core/quota-manager.ts';
+import { quotaLevel } from '../../src/machines/contract/memory-estimate.ts';
 import type { Case } from '../fixtures/cases.ts';
 import { LogOn } from '../machines/frame/log-on.ts';
 

@@ -1,10 +1,10 @@
 import test from 'ava';
-import { view } from '../../src/consensus/protocol.ts';
-import type { HostContext } from '../../src/host/host-context.ts';
-import { ReadGate } from '../../src/host/read-gate.ts';
-import type { HostRefusal } from '../../src/host/refusal.ts';
-import { Requests } from '../../src/host/requests.ts';
-import type { Timers } from '../../src/host/surroundings.ts';
+import { view } from '../../src/consensus/index.ts';
+import type { Timers } from '../../src/host/core/environment.ts';
+import type { HostContext } from '../../src/host/core/host-context.ts';
+import { Requests } from '../../src/host/core/pending-requests.ts';
+import { ReadGate } from '../../src/host/core/read-barrier.ts';
+import type { HostRefusal } from '../../src/host/core/rejection.ts';
 import { leaseReadCases } from './lease-read-cases.ts';
 
 /** A follower whose leader tells it of ever more, and that applies nothing: its disk is full. */

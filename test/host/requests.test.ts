@@ -1,6 +1,6 @@
 import test from 'ava';
-import type { Entry } from '../../src/consensus/types.ts';
-import { Requests } from '../../src/host/requests.ts';
+import type { Entry } from '../../src/consensus/state/types.ts';
+import { Requests } from '../../src/host/core/pending-requests.ts';
 
 test('who unsubscribes twice takes nobody along who has subscribed since', t => {
   const requests = new Requests({} as never, { after: () => () => undefined });

@@ -1,9 +1,9 @@
 import assert from 'node:assert/strict';
-import { utf8BytesOf } from '../../src/codec/byte-string.ts';
-import { Scheduler } from '../../src/host/scheduler.ts';
+import { utf8BytesOf } from '../../src/common/codec/byte-string.ts';
+import { Scheduler } from '../../src/host/jobs/scheduler.ts';
 import type { JobsState } from '../../src/machines/jobs/state.ts';
-import type { Operation } from '../../src/machines/machines.ts';
-import type { SchedulesState } from '../../src/machines/schedules/schedules.ts';
+import type { Operation } from '../../src/machines/runtime/registry.ts';
+import type { SchedulesState } from '../../src/machines/schedules/machine.ts';
 import type { Case } from '../fixtures/cases.ts';
 import { LogOn } from '../machines/frame/log-on.ts';
 

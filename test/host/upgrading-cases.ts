@@ -1,19 +1,19 @@
 import assert from 'node:assert/strict';
-import { notAdmitted } from '../../src/host/admission.ts';
+import { notAdmitted } from '../../src/host/core/admission.ts';
+import { findOldPlaces, isOfBefore } from '../../src/host/core/upgrading.ts';
 import { Expiry } from '../../src/host/expiry.ts';
 import { Queries } from '../../src/host/queries.ts';
-import { findOldPlaces, isOfBefore } from '../../src/host/upgrading.ts';
-import { encodeCommand } from '../../src/machines/frame/command.ts';
+import { usualBytesMax } from '../../src/machines/jobs/state.ts';
+import { keyRange } from '../../src/machines/kv/key-range.ts';
+import { usualLimits } from '../../src/machines/kv/state.ts';
+import { encodeCommand } from '../../src/machines/runtime/command.ts';
 import {
   applyEntry,
   createReplicatedState,
   type ReplicatedState,
   upgrade,
-} from '../../src/machines/frame/replicated-state.ts';
-import { StateBuilder } from '../../src/machines/frame/state-records.ts';
-import { usualBytesMax } from '../../src/machines/jobs/state.ts';
-import { keyRange } from '../../src/machines/keys/key-range.ts';
-import { usualLimits } from '../../src/machines/keys/state.ts';
+} from '../../src/machines/runtime/replicated-state.ts';
+import { StateBuilder } from '../../src/machines/runtime/snapshot-records.ts';
 import type { Case } from '../fixtures/cases.ts';
 import { alone, only } from '../fixtures/commands.ts';
 import { type OldLog, oldLogs } from '../fixtures/old-logs.ts';

@@ -4,12 +4,12 @@ import { join } from 'node:path';
 /** The floors of the house, from the ground up. A file imports from its own floor or from below. */
 export const floors: readonly (readonly string[])[] = [
   [
-    'src/assert.ts',
-    'src/words.ts',
-    'src/addresses.ts',
-    'src/calendar.ts',
-    'src/same-secret.ts',
-    'src/package.ts',
+    'src/common/assert.ts',
+    'src/common/types.ts',
+    'src/common/addresses.ts',
+    'src/common/platform/calendar.ts',
+    'src/common/platform/constant-time-equal.ts',
+    'src/common/platform/package.ts',
     'src/errors',
     'src/events',
     'src/codec',

@@ -1,9 +1,9 @@
 import { readdirSync, readFileSync } from 'node:fs';
 import test from 'ava';
-import { clusterErrors } from '../../src/errors/cluster-error.ts';
+import { requestProblems } from '../../src/api/core/problem.ts';
+import { clusterErrors } from '../../src/common/errors/cluster-error.ts';
 import { routes } from '../../src/gateway/app.ts';
-import { requestProblems } from '../../src/gateway/problem.ts';
-import { writtenPath } from '../../src/gateway/route.ts';
+import { writtenPath } from '../../src/gateway/http/route.ts';
 
 /* What the pages and the hints say of HTTP is what the client server has, and all of it. */
 

@@ -1,6 +1,6 @@
 import { readdirSync, readFileSync } from 'node:fs';
 import test from 'ava';
-import { nodeFlags } from '../../src/cli/program.ts';
+import { nodeFlags } from '../../src/cli/node-command.ts';
 
 test('whatever starts servers gives Node.js the flags that the program itself gives it', t => {
   const scripts = readdirSync('scripts').map(name => `scripts/${name}`);

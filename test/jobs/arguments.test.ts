@@ -1,5 +1,5 @@
 import test from 'ava';
-import { JobEnded, Queue, QueueEvents, RetryError, Worker } from '../../src/jobs/index.ts';
+import { JobEnded, Queue, QueueEvents, RetryError, Worker } from '../../src/sdk/jobs/index.ts';
 import { withMockGateway } from './mock-gateway.ts';
 
 type InvalidCalls = readonly (readonly [() => unknown, RegExp])[];

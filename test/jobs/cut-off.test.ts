@@ -2,9 +2,9 @@ import { once } from 'node:events';
 import { createServer } from 'node:http';
 import type { AddressInfo } from 'node:net';
 import test from 'ava';
-import type { JobDoor } from '../../src/jobs/door.ts';
-import { type FromHeart, Heart } from '../../src/jobs/heart.ts';
-import { HttpDoor } from '../../src/jobs/http-door.ts';
+import type { JobDoor } from '../../src/sdk/jobs/backend.ts';
+import { HttpDoor } from '../../src/sdk/jobs/http-backend.ts';
+import { type FromHeart, Heart } from '../../src/sdk/jobs/lease-renewer.ts';
 
 /* What a worker makes of a cluster that it does not reach, or only in part. */
 

@@ -1,6 +1,6 @@
 import test from 'ava';
-import { HttpEvents } from '../../src/jobs/http-events.ts';
-import { Queue } from '../../src/jobs/index.ts';
+import { HttpEvents } from '../../src/sdk/jobs/http-events.ts';
+import { Queue } from '../../src/sdk/jobs/index.ts';
 import { until } from '../fixtures/until.ts';
 import { withMockGateway } from './mock-gateway.ts';
 import { workerSafetyCases } from './worker-safety-cases.ts';

@@ -12,7 +12,7 @@ import {
   RetryError,
   UnrecoverableError,
   Worker,
-} from '../../src/jobs/index.ts';
+} from '../../src/sdk/jobs/index.ts';
 import { sharedCluster } from '../fixtures/shared-cluster.ts';
 
 /* Queues and workers of programs, over gRPC and over HTTP. */

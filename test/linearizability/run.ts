@@ -1,7 +1,7 @@
 import { writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import type { StoreHistory } from '../../src/simulation/store-history.ts';
+import type { StoreHistory } from '../../src/simulation/linearizability/store-history.ts';
 import { linearizableRun, type Misfortune } from '../fixtures/linearizable-run.ts';
 import { Owner } from '../fixtures/owner.ts';
 import { TestCluster } from '../fixtures/test-cluster.ts';

@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict';
 import fc from 'fast-check';
-import { PersistentMap } from '../../src/machines/persistent-map.ts';
+import { PersistentMap } from '../../src/common/collections/persistent-map.ts';
 
 const names = fc.uniqueArray(fc.string({ maxLength: 3 }), { maxLength: 1500, size: 'max' });
 const bound = fc.string({ maxLength: 3 });

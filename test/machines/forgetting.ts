@@ -1,7 +1,7 @@
-import type { ByteString } from '../../src/codec/byte-string.ts';
-import type { Draft } from '../../src/machines/draft.ts';
-import { keys } from '../../src/machines/keys/keys.ts';
-import { QueryRefused } from '../../src/machines/machine.ts';
+import type { ByteString } from '../../src/common/codec/byte-string.ts';
+import type { Draft } from '../../src/machines/contract/draft.ts';
+import { QueryRefused } from '../../src/machines/contract/machine.ts';
+import { keys } from '../../src/machines/kv/machine.ts';
 import { plain } from './keys-check.ts';
 import { blindView, Stage } from './stage.ts';
 

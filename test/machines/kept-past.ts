@@ -1,8 +1,8 @@
-import type { ByteString } from '../../src/codec/byte-string.ts';
-import type { Draft } from '../../src/machines/draft.ts';
-import type { HistoryLimits } from '../../src/machines/keys/history.ts';
-import { keys } from '../../src/machines/keys/keys.ts';
-import { oldestRevision } from '../../src/machines/keys/state.ts';
+import type { ByteString } from '../../src/common/codec/byte-string.ts';
+import type { Draft } from '../../src/machines/contract/draft.ts';
+import type { HistoryLimits } from '../../src/machines/kv/history.ts';
+import { keys } from '../../src/machines/kv/machine.ts';
+import { oldestRevision } from '../../src/machines/kv/state.ts';
 import { Stage } from './stage.ts';
 
 /*

@@ -1,6 +1,6 @@
 import fc from 'fast-check';
-import { type ByteString, endOfKey, endOfPrefix } from '../../src/codec/byte-string.ts';
-import type { Operation } from '../../src/machines/machines.ts';
+import { type ByteString, endOfKey, endOfPrefix } from '../../src/common/codec/byte-string.ts';
+import type { Operation } from '../../src/machines/runtime/registry.ts';
 import { keysDataOf } from '../../src/simulation/models/keys-data.ts';
 import { grantedIn } from '../../src/simulation/models/leases-model.ts';
 import type { ModelDraft } from '../../src/simulation/models/model-draft.ts';

@@ -1,10 +1,10 @@
 import assert from 'node:assert/strict';
-import type { ByteString } from '../../src/codec/byte-string.ts';
-import { keyRange } from '../../src/machines/keys/key-range.ts';
-import { keys } from '../../src/machines/keys/keys.ts';
-import type { KeyBounds } from '../../src/machines/keys/reserved.ts';
-import { leases } from '../../src/machines/leases/leases.ts';
-import type { Operation } from '../../src/machines/machines.ts';
+import type { ByteString } from '../../src/common/codec/byte-string.ts';
+import { keyRange } from '../../src/machines/kv/key-range.ts';
+import { keys } from '../../src/machines/kv/machine.ts';
+import type { KeyBounds } from '../../src/machines/kv/reserved.ts';
+import { leases } from '../../src/machines/leases/machine.ts';
+import type { Operation } from '../../src/machines/runtime/registry.ts';
 import { itemOf, rowsIn } from '../../src/simulation/models/keys-data.ts';
 import { grantedIn } from '../../src/simulation/models/leases-model.ts';
 import { operate } from '../../src/simulation/models/model-transaction.ts';

@@ -1,11 +1,11 @@
 import test, { type ExecutionContext } from 'ava';
-import { type ByteString, endOfKey, utf8BytesOf } from '../../src/codec/byte-string.ts';
-import type { ValuesOf } from '../../src/codec/shape.ts';
-import type { Draft } from '../../src/machines/draft.ts';
-import { keyRange } from '../../src/machines/keys/key-range.ts';
-import { keys } from '../../src/machines/keys/keys.ts';
-import { leases } from '../../src/machines/leases/leases.ts';
-import { QueryRefused } from '../../src/machines/machine.ts';
+import { type ByteString, endOfKey, utf8BytesOf } from '../../src/common/codec/byte-string.ts';
+import type { ValuesOf } from '../../src/common/codec/codec.ts';
+import type { Draft } from '../../src/machines/contract/draft.ts';
+import { QueryRefused } from '../../src/machines/contract/machine.ts';
+import { keyRange } from '../../src/machines/kv/key-range.ts';
+import { keys } from '../../src/machines/kv/machine.ts';
+import { leases } from '../../src/machines/leases/machine.ts';
 import { blindView, Stage } from './stage.ts';
 
 const { operations, conditions, queries } = keys;

@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict';
 import { renewLease } from '../../src/machines/leases/lease-table.ts';
-import { leases } from '../../src/machines/leases/leases.ts';
+import { leases } from '../../src/machines/leases/machine.ts';
 import type { Case } from '../fixtures/cases.ts';
 import { Stage } from './stage.ts';
 

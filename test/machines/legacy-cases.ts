@@ -1,18 +1,22 @@
 import assert from 'node:assert/strict';
-import { encodeCommand } from '../../src/machines/frame/command.ts';
-import { raisedState } from '../../src/machines/frame/raised-state.ts';
+import { type JournalState, journalSlot } from '../../src/machines/journal/machine.ts';
+import { lockKey } from '../../src/machines/kv/reserved.ts';
+import { type KeysState, keysSlot, newestRevision } from '../../src/machines/kv/state.ts';
+import { type LeasesState, leaseKey, leasesSlot } from '../../src/machines/leases/lease-table.ts';
+import { encodeCommand } from '../../src/machines/runtime/command.ts';
+import {
+  type OldGap,
+  OldPlaces,
+  oldAppend,
+} from '../../src/machines/runtime/legacy/old-appends.ts';
 import {
   applyEntry,
   createReplicatedState,
   type ReplicatedState,
   UnreadableEntry,
-} from '../../src/machines/frame/replicated-state.ts';
-import { captureState, StateBuilder } from '../../src/machines/frame/state-records.ts';
-import { type JournalState, journalSlot } from '../../src/machines/journal/journal.ts';
-import { lockKey } from '../../src/machines/keys/reserved.ts';
-import { type KeysState, keysSlot, newestRevision } from '../../src/machines/keys/state.ts';
-import { type LeasesState, leaseKey, leasesSlot } from '../../src/machines/leases/lease-table.ts';
-import { type OldGap, OldPlaces, oldAppend } from '../../src/machines/legacy/old-appends.ts';
+} from '../../src/machines/runtime/replicated-state.ts';
+import { raisedState } from '../../src/machines/runtime/restored-state.ts';
+import { captureState, StateBuilder } from '../../src/machines/runtime/snapshot-records.ts';
 import type { Case } from '../fixtures/cases.ts';
 import { type OldLog, oldLogs } from '../fixtures/old-logs.ts';
 

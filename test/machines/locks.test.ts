@@ -1,8 +1,8 @@
 import test from 'ava';
-import { type ByteString, endOfKey, utf8BytesOf } from '../../src/codec/byte-string.ts';
-import { keys } from '../../src/machines/keys/keys.ts';
-import { lockKey } from '../../src/machines/keys/reserved.ts';
-import { leases } from '../../src/machines/leases/leases.ts';
+import { type ByteString, endOfKey, utf8BytesOf } from '../../src/common/codec/byte-string.ts';
+import { keys } from '../../src/machines/kv/machine.ts';
+import { lockKey } from '../../src/machines/kv/reserved.ts';
+import { leases } from '../../src/machines/leases/machine.ts';
 import { blindView, Stage } from './stage.ts';
 
 const { operations, queries, changes } = keys;

@@ -1,9 +1,9 @@
-import type { Entry } from '../../src/consensus/types.ts';
-import type { States } from '../../src/machines/draft.ts';
-import { encodeCommand } from '../../src/machines/frame/command.ts';
-import { applyEntry } from '../../src/machines/frame/replicated-state.ts';
-import { answerQuery } from '../../src/machines/query.ts';
-import type { Transaction } from '../../src/machines/transaction.ts';
+import type { Entry } from '../../src/consensus/state/types.ts';
+import type { States } from '../../src/machines/contract/draft.ts';
+import { encodeCommand } from '../../src/machines/runtime/command.ts';
+import { answerQuery } from '../../src/machines/runtime/query.ts';
+import { applyEntry } from '../../src/machines/runtime/replicated-state.ts';
+import type { Transaction } from '../../src/machines/runtime/transaction.ts';
 import { canonical, withoutTimes } from '../../src/simulation/models/canonical.ts';
 import type { Known, Question } from '../../src/simulation/models/model.ts';
 import { itemsText, ModelLog } from '../../src/simulation/models/model-log.ts';

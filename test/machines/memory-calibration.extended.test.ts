@@ -1,9 +1,9 @@
 import { setFlagsFromString } from 'node:v8';
 import { runInNewContext } from 'node:vm';
 import test from 'ava';
-import { machinesBytes } from '../../src/machines/frame/memory-usage.ts';
-import { sessionsMemoryBytes } from '../../src/machines/frame/sessions.ts';
-import { mebibyte } from '../../src/words.ts';
+import { mebibyte } from '../../src/common/types.ts';
+import { machinesBytes } from '../../src/machines/runtime/memory-usage.ts';
+import { sessionsMemoryBytes } from '../../src/machines/runtime/sessions.ts';
 import { putKey } from '../fixtures/commands.ts';
 import { ServicesOnLog } from '../fixtures/services-on-log.ts';
 import { addJob, claimJobs, createBatch, stateFillers } from '../fixtures/state-fillers.ts';

@@ -1,7 +1,7 @@
 import test from 'ava';
 import fc from 'fast-check';
-import { Alarms } from '../../src/machines/alarms.ts';
-import { NumberedMap } from '../../src/machines/numbered-map.ts';
+import { Alarms } from '../../src/common/collections/indexed-heap.ts';
+import { NumberedMap } from '../../src/common/collections/radix-map.ts';
 
 /** Near each other, far apart, and where the tree grows. */
 const number = fc.oneof(

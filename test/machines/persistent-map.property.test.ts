@@ -1,6 +1,6 @@
 import test from 'ava';
 import fc from 'fast-check';
-import { PersistentMap } from '../../src/machines/persistent-map.ts';
+import { PersistentMap } from '../../src/common/collections/persistent-map.ts';
 import { checkCounts } from './count-check.ts';
 
 type Item = { readonly number: number };

@@ -1,6 +1,6 @@
 import test from 'ava';
 import fc from 'fast-check';
-import { Sequence } from '../../src/machines/sequence.ts';
+import { Sequence } from '../../src/common/collections/persistent-queue.ts';
 
 const step = fc.oneof(
   { weight: 4, arbitrary: fc.record({ append: fc.integer({ min: 1, max: 700 }) }) },

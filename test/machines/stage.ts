@@ -1,15 +1,15 @@
-import { decode, encode, type FieldShapes, type Shape } from '../../src/codec/shape.ts';
-import { Aborted, Draft, type States } from '../../src/machines/draft.ts';
-import { keys } from '../../src/machines/keys/keys.ts';
-import { leases } from '../../src/machines/leases/leases.ts';
+import { decode, encode, type FieldShapes, type Shape } from '../../src/common/codec/codec.ts';
+import { Aborted, Draft, type States } from '../../src/machines/contract/draft.ts';
 import type {
   DerivedRule,
   Machine,
   OperationRule,
   PartRule,
   QueryView,
-} from '../../src/machines/machine.ts';
-import type { Operation } from '../../src/machines/machines.ts';
+} from '../../src/machines/contract/machine.ts';
+import { keys } from '../../src/machines/kv/machine.ts';
+import { leases } from '../../src/machines/leases/machine.ts';
+import type { Operation } from '../../src/machines/runtime/registry.ts';
 
 /** Usually under test; what each knows of the others goes through drafts. */
 const usual: readonly Machine[] = [keys, leases];

@@ -1,19 +1,11 @@
 import assert from 'node:assert/strict';
 import test from 'ava';
-import { decode, encode, type Shape } from '../../src/codec/shape.ts';
-import type { Entry } from '../../src/consensus/types.ts';
-import { type Command, encodeCommand } from '../../src/machines/frame/command.ts';
-import { commandTexts } from '../../src/machines/frame/command-text.ts';
-import { figuresOf } from '../../src/machines/frame/figures.ts';
-import { decodeResult, encodeResult } from '../../src/machines/frame/result.ts';
-import { QueryRefused } from '../../src/machines/machine.ts';
-import {
-  type Condition,
-  machines,
-  type Operation,
-  type QueryName,
-  type WatchName,
-} from '../../src/machines/machines.ts';
+import { decode, encode, type Shape } from '../../src/common/codec/codec.ts';
+import type { Entry } from '../../src/consensus/state/types.ts';
+import { QueryRefused } from '../../src/machines/contract/machine.ts';
+import { type Command, encodeCommand } from '../../src/machines/runtime/command.ts';
+import { commandTexts } from '../../src/machines/runtime/command-text.ts';
+import { figuresOf } from '../../src/machines/runtime/metrics.ts';
 import {
   answerQuery,
   changesAfter,
@@ -22,12 +14,20 @@ import {
   encodeAnswer,
   encodeChange,
   queryText,
-} from '../../src/machines/query.ts';
-import { knownLevel, operationShape } from '../../src/machines/transaction.ts';
+} from '../../src/machines/runtime/query.ts';
+import {
+  type Condition,
+  machines,
+  type Operation,
+  type QueryName,
+  type WatchName,
+} from '../../src/machines/runtime/registry.ts';
+import { decodeResult, encodeResult } from '../../src/machines/runtime/result.ts';
+import { knownLevel, operationShape } from '../../src/machines/runtime/transaction.ts';
 import { validateTransaction } from '../../src/server/validation/transaction.ts';
+import { Random } from '../../src/simulation/core/random.ts';
 import { ModelLog } from '../../src/simulation/models/model-log.ts';
 import { models } from '../../src/simulation/models/models.ts';
-import { Random } from '../../src/simulation/random.ts';
 import { valueBySeed } from '../codec/chance-reader.ts';
 import { forEachSeed } from '../codec/mutate-bytes.ts';
 import { alone } from '../fixtures/commands.ts';

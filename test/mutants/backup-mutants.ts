@@ -1,7 +1,7 @@
 import { inFile, type Mutant, mutant } from './mutant.ts';
 
-const archive = 'storage/journal-archive.ts';
-const reader = 'host/journal-reader.ts';
+const archive = 'storage/archive/journal-archive.ts';
+const reader = 'host/core/journal-reader.ts';
 
 /** Bugs of reading and keeping what was posted. */
 export const backupMutants: readonly Mutant[] = [
@@ -34,6 +34,6 @@ export const backupMutants: readonly Mutant[] = [
   ),
   mutant(
     'a backup is read up to its first end, whatever follows',
-    inFile('storage/backup-file.ts', 'if (await reader.isAtEnd()) return;', 'return;'),
+    inFile('storage/snapshot/backup-file.ts', 'if (await reader.isAtEnd()) return;', 'return;'),
   ),
 ];

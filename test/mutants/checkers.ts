@@ -24,7 +24,9 @@ const listsOfRooms: Readonly<Record<string, readonly List[]>> = {
   consensus: ['core'],
   transport: ['core'],
   host: ['host', 'storage'],
-  agent: ['host'],
+  orchestrator: ['host'],
+  common: ['host'],
+  formats: ['storage'],
   storage: ['storage'],
 };
 const listOfFocus: Readonly<Record<string, List>> = {

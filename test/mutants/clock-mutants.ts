@@ -1,8 +1,8 @@
 import { inFile, type Mutant, machineMutant, mutant } from './mutant.ts';
 
-const stamps = 'consensus/stamps.ts';
+const stamps = 'consensus/replication/timestamps.ts';
 const expiry = 'host/expiry.ts';
-const idempotency = 'machines/frame/idempotency-keys.ts';
+const idempotency = 'machines/runtime/idempotency-keys.ts';
 
 /** Time that jumps, stands still, or is counted twice; and state that forgets with it. */
 export const clockMutants: readonly Mutant[] = [
@@ -21,7 +21,7 @@ export const clockMutants: readonly Mutant[] = [
   ),
   machineMutant(
     'the clocks of two leaders are compared',
-    inFile('machines/frame/log-clock.ts', 'term === clock.term ?', 'clock.term > 0 ?'),
+    inFile('machines/runtime/log-clock.ts', 'term === clock.term ?', 'clock.term > 0 ?'),
   ),
   mutant(
     'nobody lets time pass when nobody writes',
@@ -49,6 +49,10 @@ export const clockMutants: readonly Mutant[] = [
   ),
   machineMutant(
     'idempotency keys behind one that was forgotten are not found',
-    inFile('machines/frame/use-table.ts', '      slots[gap] = next;\n      gap = slot;\n', ''),
+    inFile(
+      'machines/runtime/idempotency-table.ts',
+      '      slots[gap] = next;\n      gap = slot;\n',
+      '',
+    ),
   ),
 ];

@@ -1,9 +1,9 @@
 import { inFile, type Mutant, machineMutant, mutant } from './mutant.ts';
 
-const frame = 'machines/frame/replicated-state.ts';
-const sessions = 'machines/frame/sessions.ts';
-const records = 'machines/frame/state-records.ts';
-const raised = 'machines/frame/raised-state.ts';
+const frame = 'machines/runtime/replicated-state.ts';
+const sessions = 'machines/runtime/sessions.ts';
+const records = 'machines/runtime/snapshot-records.ts';
+const raised = 'machines/runtime/restored-state.ts';
 
 /** Requests that count twice or not at all, and states that come back as others. */
 export const frameMutants: readonly Mutant[] = [
@@ -81,7 +81,7 @@ export const frameMutants: readonly Mutant[] = [
   machineMutant(
     'a restored cluster counts its revisions on from the backup',
     inFile(
-      'machines/keys/keys.ts',
+      'machines/kv/machine.ts',
       'Math.max(newestRevision(state), floor)',
       'Math.max(newestRevision(state), 0 * floor)',
     ),

@@ -2,14 +2,14 @@ import { aimedAt, inFile, type Mutant } from './mutant.ts';
 
 const gatewayMutant = aimedAt('gateway');
 
-const host = 'gateway/known-host.ts';
-const page = 'client/journal-page.ts';
-const member = 'client/member-view.ts';
-const claims = 'client/job-claims.ts';
-const health = 'client/health.ts';
-const feed = 'client/watch-feed.ts';
-const words = 'gateway/watch-words.ts';
-const idempotency = 'gateway/idempotency.ts';
+const host = 'gateway/http/guards/host-check.ts';
+const page = 'client/read/journal-page.ts';
+const member = 'client/cluster/member-view.ts';
+const claims = 'client/jobs/claims.ts';
+const health = 'client/cluster/health.ts';
+const feed = 'client/watch/watch-feed.ts';
+const words = 'api/watch-events.ts';
+const idempotency = 'gateway/http/request/idempotency.ts';
 
 /** Bugs in what a client server decides on its own. */
 export const gatewayMutants: readonly Mutant[] = [
@@ -68,7 +68,7 @@ export const gatewayMutants: readonly Mutant[] = [
   gatewayMutant(
     'a watcher that was told that it is too slow is still pinged',
     inFile(
-      'gateway/event-response.ts',
+      'gateway/http/sse-response.ts',
       'if (!this.#response.writableEnded) this',
       'if (this.seen >= 0) this',
     ),
@@ -95,27 +95,27 @@ export const gatewayMutants: readonly Mutant[] = [
   ),
   gatewayMutant(
     'pages go on at no revision',
-    inFile('gateway/key-cursor.ts', ' || revision < 1', ''),
+    inFile('gateway/kv/key-cursor.ts', ' || revision < 1', ''),
   ),
   gatewayMutant(
     "a made-up cursor leads to the cluster's own keys",
-    inFile('gateway/key-cursor.ts', ' && !isReserved(start)', ''),
+    inFile('gateway/kv/key-cursor.ts', ' && !isReserved(start)', ''),
   ),
   gatewayMutant(
     'a made-up cursor begins at a key that there cannot be',
-    inFile('gateway/key-cursor.ts', '(start, keyMaxBytes)', '(start, textMaxLength)'),
+    inFile('gateway/kv/key-cursor.ts', '(start, keyMaxBytes)', '(start, textMaxLength)'),
   ),
   gatewayMutant(
     'a content type that no header can carry is kept',
-    inFile('gateway/content-type.ts', '.regex(inHeader,', '.regex(/^/,'),
+    inFile('gateway/http/request/content-type.ts', '.regex(inHeader,', '.regex(/^/,'),
   ),
   gatewayMutant(
     'what other doors have kept is served under whatever type it has',
-    inFile('gateway/content-type.ts', '? type : unknownType', '? type : type'),
+    inFile('gateway/http/request/content-type.ts', '? type : unknownType', '? type : type'),
   ),
   gatewayMutant(
     'a range with its ends turned round is taken for one',
-    inFile('gateway/key-range.ts', "end !== '' && start >= end", "end !== '' && start === end"),
+    inFile('gateway/kv/key-range.ts', "end !== '' && start >= end", "end !== '' && start === end"),
   ),
   gatewayMutant(
     'that nothing was there before is not told',
@@ -151,10 +151,10 @@ export const gatewayMutants: readonly Mutant[] = [
   ),
   gatewayMutant(
     'deleteRange does not validate its selector',
-    inFile('client/text-keys.ts', 'keyChecks.deleteRange(range);', ''),
+    inFile('client/kv/text-keys.ts', 'keyChecks.deleteRange(range);', ''),
   ),
   gatewayMutant(
     'deleteRange takes an empty prefix for all keys',
-    inFile('client/key-arguments.ts', 'if (prefix ||', 'if (prefix !== undefined ||'),
+    inFile('client/arguments/key-arguments.ts', 'if (prefix ||', 'if (prefix !== undefined ||'),
   ),
 ];

@@ -1,7 +1,7 @@
 import { handMutant, inFile, type Mutant } from './mutant.ts';
 
-const sentences = 'events/protocol-sentences.ts';
-const records = 'server/text-records.ts';
+const sentences = 'common/events/dump-messages.ts';
+const records = 'server/mirrors/text-mirror.ts';
 
 /** Bugs in what people write, and in what is written for them. */
 export const handMutants: readonly Mutant[] = [

@@ -1,9 +1,9 @@
 import { inFile, leaseMutant, type Mutant, mutant } from './mutant.ts';
 
-const gate = 'host/read-gate.ts';
-const loop = 'host/apply-loop.ts';
-const watch = 'host/machine-watch.ts';
-const runner = 'host/effect-runner.ts';
+const gate = 'host/core/read-barrier.ts';
+const loop = 'host/core/apply-loop.ts';
+const watch = 'host/core/machine-watch.ts';
+const runner = 'host/core/effect-runner.ts';
 
 /** Bugs around the core, where no checker looked while the simulator had imitations of its own. */
 export const hostMutants: readonly Mutant[] = [
@@ -34,7 +34,7 @@ export const hostMutants: readonly Mutant[] = [
   mutant(
     'a leader promises freshness before it has committed an entry of its own',
     inFile(
-      'consensus/freshness.ts',
+      'consensus/reads/bounded-staleness.ts',
       'leadership.confirmedRound === 0 || commit.term !== term',
       'leadership.confirmedRound === 0 || commit.term > term',
     ),
@@ -70,18 +70,18 @@ export const hostMutants: readonly Mutant[] = [
   mutant(
     'a snapshot holds more than its position says',
     inFile(
-      'host/snapshotter.ts',
+      'host/core/snapshotter.ts',
       'captureState(state)',
       '(function* () { yield* captureState(state); })()',
     ),
   ),
   mutant(
     'the log is cut before what was posted is in the archive',
-    inFile('host/compactor.ts', 'await archive.add(archivable(sources, index), index);', ''),
+    inFile('host/core/compactor.ts', 'await archive.add(archivable(sources, index), index);', ''),
   ),
   mutant(
     'a fetched snapshot takes the place of the log, and not of the state',
-    inFile('host/snapshot-intake.ts', 'this.#options.install(ready.state);', ''),
+    inFile('host/core/snapshot-installer.ts', 'this.#options.install(ready.state);', ''),
   ),
   mutant(
     'a watch skips what does not fit into a message',
@@ -107,7 +107,7 @@ export const hostMutants: readonly Mutant[] = [
   mutant(
     'posted objects are numbered by batch',
     inFile(
-      'host/journal-reader.ts',
+      'host/core/journal-reader.ts',
       'next = batch.firstSeq + batch.count;',
       'next = batch.firstSeq + 1;',
     ),

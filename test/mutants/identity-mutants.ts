@@ -1,14 +1,14 @@
 import { inFile, type Mutant, mutant } from './mutant.ts';
 
-const adoption = 'consensus/adoption.ts';
-const plausible = 'consensus/plausible.ts';
+const adoption = 'consensus/membership/validate-config.ts';
+const plausible = 'consensus/gossip/bounds-check.ts';
 
 /** Servers that believe whom they should not. */
 export const identityMutants: readonly Mutant[] = [
   mutant(
     'a message of another cluster is read',
     inFile(
-      'consensus/cluster-identity.ts',
+      'consensus/state/cluster-identity.ts',
       '    ? one.clusterId === two.clusterId\n    : one.clusterName === two.clusterName;',
       '    ? one.clusterName === two.clusterName\n    : one.clusterName === two.clusterName;',
     ),

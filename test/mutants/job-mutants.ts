@@ -4,12 +4,12 @@ import { aimedAt, inFile, type Mutant, mutant } from './mutant.ts';
 const jobMutant = aimedAt('jobs');
 const sdkMutant = aimedAt('gateway');
 
-const life = 'machines/jobs/life.ts';
-const working = 'machines/jobs/working.ts';
-const configuring = 'machines/jobs/configuring.ts';
+const life = 'machines/jobs/lifecycle.ts';
+const working = 'machines/jobs/worker-operations.ts';
+const configuring = 'machines/jobs/configure.ts';
 const table = 'machines/jobs/job-table.ts';
 const state = 'machines/jobs/state.ts';
-const dispatcher = 'host/job-dispatcher.ts';
+const dispatcher = 'host/jobs/dispatcher.ts';
 
 /** Bugs of the queue: of what a job goes through, and of how workers get it. */
 export const jobMutants: readonly Mutant[] = [
@@ -28,7 +28,7 @@ export const jobMutants: readonly Mutant[] = [
   jobMutant(
     'a job that is cancelled while it is ready stays in the count of its queue',
     inFile(
-      'machines/jobs/queue-lines.ts',
+      'machines/jobs/queue-index.ts',
       '    this.#readyCount -= 1;\n',
       '    this.#readyCount -= this.#readyCount > 1 ? 1 : 0;\n',
     ),
@@ -36,7 +36,7 @@ export const jobMutants: readonly Mutant[] = [
   jobMutant(
     'a job of a name that is taken takes the place of the one that has it',
     inFile(
-      'machines/jobs/adding.ts',
+      'machines/jobs/add.ts',
       'if (known !== undefined) return { number',
       'if (known !== undefined && known.state !== "ready") return { number',
     ),
@@ -52,7 +52,7 @@ export const jobMutants: readonly Mutant[] = [
   jobMutant(
     'a snapshot of jobs shows what has changed since it was begun',
     inFile(
-      'machines/numbered-map.ts',
+      'common/collections/radix-map.ts',
       '    this.#owner = {};\n    return entriesOf',
       '    return entriesOf',
     ),
@@ -168,7 +168,7 @@ export const jobMutants: readonly Mutant[] = [
   ),
   jobMutant(
     'a group that is served keeps its turn',
-    inFile('machines/jobs/grouped-line.ts', 'served ?? own.line.first?.[0]', 'own.line.first?.[0]'),
+    inFile('machines/jobs/fair-queue.ts', 'served ?? own.line.first?.[0]', 'own.line.first?.[0]'),
   ),
   jobMutant(
     'a job begins when the first of those before it is done',
@@ -193,7 +193,7 @@ export const jobMutants: readonly Mutant[] = [
   jobMutant(
     'a slot of a schedule fires for each leader that sees it',
     inFile(
-      'machines/schedules/schedules.ts',
+      'machines/schedules/machine.ts',
       'if (known === undefined || throughMs <= known.throughMs) return { jobs: 0 };\n' +
         '    const due = slotsMs.filter(slotMs => slotMs > known.throughMs && slotMs <= throughMs);',
       'if (known === undefined) return { jobs: 0 };\n    const due = slotsMs;',
@@ -201,22 +201,22 @@ export const jobMutants: readonly Mutant[] = [
   ),
   mutant(
     'slots that nobody wants any more are made up for',
-    inFile('host/scheduler.ts', "missed === 'skip' && nowMs", "missed !== 'skip' && nowMs"),
+    inFile('host/jobs/scheduler.ts', "missed === 'skip' && nowMs", "missed !== 'skip' && nowMs"),
   ),
   mutant(
     'a schedule whose queue is full is proposed again and again',
-    inFile('host/scheduler.ts', '    this.#tried.add(scheduled);\n', ''),
+    inFile('host/jobs/scheduler.ts', '    this.#tried.add(scheduled);\n', ''),
   ),
   sdkMutant(
     'jobs SDK: close releases a started at-most-once job',
-    inFile('jobs/worker.ts', 'maxAttempts === 1', 'maxAttempts === 0'),
+    inFile('sdk/jobs/worker.ts', 'maxAttempts === 1', 'maxAttempts === 0'),
   ),
   sdkMutant(
     'jobs SDK: a rejected retry hides an unknown outcome',
-    inFile('jobs/http-door.ts', 'unknownOutcome ?? error', 'error'),
+    inFile('sdk/jobs/http-backend.ts', 'unknownOutcome ?? error', 'error'),
   ),
   sdkMutant(
     'jobs SDK: leases are not renewed without the thread',
-    inFile('jobs/heartbeats.ts', 'else this.#fallback.hear(word);', ''),
+    inFile('sdk/jobs/lease-renewer-handle.ts', 'else this.#fallback.hear(word);', ''),
   ),
 ];

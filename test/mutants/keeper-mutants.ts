@@ -1,12 +1,12 @@
 import { inFile, type Mutant, mutant } from './mutant.ts';
 
-const keeper = 'host/lease-keeper.ts';
-const checkpointer = 'host/lease-checkpointer.ts';
+const keeper = 'host/leases/lease-manager.ts';
+const checkpointer = 'host/leases/lease-checkpointer.ts';
 const table = 'machines/leases/lease-table.ts';
-const heap = 'host/deadline-heap.ts';
-const raiser = 'host/level-raiser.ts';
-const admission = 'host/admission.ts';
-const upgrading = 'host/upgrading.ts';
+const heap = 'common/collections/deadline-heap.ts';
+const raiser = 'host/core/feature-level.ts';
+const admission = 'host/core/admission.ts';
+const upgrading = 'host/core/upgrading.ts';
 
 /** Leaders that count badly, raise too early, let in what must wait. */
 export const keeperMutants: readonly Mutant[] = [

@@ -1,11 +1,11 @@
 import { inFile, keyMutant, type Mutant } from './mutant.ts';
 
-const history = 'machines/keys/history.ts';
-const state = 'machines/keys/state.ts';
-const change = 'machines/keys/change.ts';
-const select = 'machines/keys/select.ts';
-const locks = 'machines/keys/locks.ts';
-const operations = 'machines/keys/operations.ts';
+const history = 'machines/kv/history.ts';
+const state = 'machines/kv/state.ts';
+const change = 'machines/kv/change.ts';
+const select = 'machines/kv/select.ts';
+const locks = 'machines/kv/locks.ts';
+const operations = 'machines/kv/operations.ts';
 const table = 'machines/leases/lease-table.ts';
 
 /** Keys whose past is another one, locks with two holders, leases that end early. */
@@ -36,11 +36,11 @@ export const keyMutants: readonly Mutant[] = [
   ),
   keyMutant(
     'the count of a range includes what is under the keys of the cluster itself',
-    inFile('machines/keys/reserved.ts', "start === '' ? firstOfPeople : start", 'start'),
+    inFile('machines/kv/reserved.ts', "start === '' ? firstOfPeople : start", 'start'),
   ),
   keyMutant(
     'an inner node counts what it had before',
-    inFile('machines/tree-steps.ts', 'size: size + made.size - child.size', 'size'),
+    inFile('common/collections/btree-update.ts', 'size: size + made.size - child.size', 'size'),
   ),
   keyMutant(
     'a lock goes to one whose own lease ends in the same moment',
@@ -69,7 +69,7 @@ export const keyMutants: readonly Mutant[] = [
   keyMutant(
     'a lease ends at a moment from which it was renewed',
     inFile(
-      'machines/leases/leases.ts',
+      'machines/leases/machine.ts',
       'leaseOf(draft, lease)?.renewals === renewals',
       'leaseOf(draft, lease) !== undefined && renewals >= 0',
     ),
@@ -92,12 +92,12 @@ export const keyMutants: readonly Mutant[] = [
   keyMutant(
     'what hangs on a lease is not restored',
     inFile(
-      'machines/keys/parts.ts',
+      'machines/kv/snapshot.ts',
       'attachedOf(state.keys)',
       'attachedOf(state.keys) && nothingAttached',
     ),
     inFile(
-      'machines/keys/parts.ts',
+      'machines/kv/snapshot.ts',
       'import { attachedOf }',
       'import { attachedOf, nothingAttached }',
     ),

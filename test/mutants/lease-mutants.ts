@@ -1,7 +1,7 @@
 import { inFile, leaseMutant, type Mutant, mutant, sleepMutant } from './mutant.ts';
 
-const election = 'consensus/election.ts';
-const leases = 'consensus/leases.ts';
+const election = 'consensus/election/election.ts';
+const leases = 'consensus/reads/leader-lease.ts';
 
 /** Old leaders that answer alone for too long. */
 export const leaseMutants: readonly Mutant[] = [
@@ -66,7 +66,11 @@ export const leaseMutants: readonly Mutant[] = [
   ),
   leaseMutant(
     'a leader that hands over keeps its lease',
-    inFile('consensus/leadership-transfer.ts', '  leadership.isLeaseReleased = true;\n', ''),
+    inFile(
+      'consensus/election/leadership-transfer.ts',
+      '  leadership.isLeaseReleased = true;\n',
+      '',
+    ),
   ),
   sleepMutant(
     'a leader that slept answers by the old lease',

@@ -1,13 +1,13 @@
 import { inFile, legacyMutant, type Mutant } from './mutant.ts';
 
-const state = 'machines/legacy/old-state.ts';
-const upgrade = 'machines/legacy/upgrade.ts';
-const values = 'machines/legacy/old-key-values.ts';
-const sessions = 'machines/legacy/old-sessions.ts';
-const records = 'machines/legacy/old-records.ts';
-const apply = 'machines/legacy/old-apply-transaction.ts';
-const appends = 'machines/legacy/old-appends.ts';
-const frame = 'machines/frame/replicated-state.ts';
+const state = 'machines/runtime/legacy/old-state.ts';
+const upgrade = 'machines/runtime/legacy/upgrade.ts';
+const values = 'machines/runtime/legacy/old-key-values.ts';
+const sessions = 'machines/runtime/legacy/old-sessions.ts';
+const records = 'machines/runtime/legacy/old-records.ts';
+const apply = 'machines/runtime/legacy/old-apply-transaction.ts';
+const appends = 'machines/runtime/legacy/old-appends.ts';
+const frame = 'machines/runtime/replicated-state.ts';
 
 /** Old data that is read otherwise by one server than by another, or is lost on the way. */
 export const legacyMutants: readonly Mutant[] = [

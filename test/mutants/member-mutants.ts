@@ -1,8 +1,8 @@
 import { inFile, type Mutant, memberMutant } from './mutant.ts';
 
-const election = 'consensus/election.ts';
-const reconfigure = 'consensus/reconfigure.ts';
-const departure = 'consensus/departure.ts';
+const election = 'consensus/election/election.ts';
+const reconfigure = 'consensus/membership/reconfigure.ts';
+const departure = 'consensus/membership/removal.ts';
 
 /** Majorities that have nobody in common. */
 export const memberMutants: readonly Mutant[] = [
@@ -64,7 +64,7 @@ export const memberMutants: readonly Mutant[] = [
       'awaitedIn: noConfig',
     ),
     inFile(
-      'consensus/joining.ts',
+      'consensus/membership/join.ts',
       'if (compareConfigIds(config.id, replica.newcomer.awaitedIn) <= 0) return false;',
       '',
     ),

@@ -23,10 +23,10 @@ import { storageMutants } from './storage-mutants.ts';
 import { transportMutants } from './transport-mutants.ts';
 import { validationMutants } from './validation-mutants.ts';
 
-const commit = 'consensus/commit.ts';
-const election = 'consensus/election.ts';
-const appending = 'consensus/appending.ts';
-const pulling = 'consensus/pull-entries.ts';
+const commit = 'consensus/replication/commit.ts';
+const election = 'consensus/election/election.ts';
+const appending = 'consensus/replication/append.ts';
+const pulling = 'consensus/replication/pull-entries.ts';
 
 /** Bugs that others have had, or that we had: each must be found by a checker within seconds. */
 export const mutants: readonly Mutant[] = [
@@ -34,12 +34,12 @@ export const mutants: readonly Mutant[] = [
     'a leader overlooks newer terms, and counts the acks of those who have moved on',
     inFile(commit, 'fact.term === replica.term && fact.durable.term', 'fact.durable.term'),
     inFile(
-      'consensus/envelope.ts',
+      'consensus/gossip/envelope.ts',
       "if (standing === 'member') observeTerm",
       "if (standing === 'member' && replica.role !== 'leader') observeTerm",
     ),
     inFile(
-      'consensus/envelope.ts',
+      'consensus/gossip/envelope.ts',
       '  observeTerm(replica, turn, fact.term);\n',
       "  if (replica.role !== 'leader') observeTerm(replica, turn, fact.term);\n",
     ),
@@ -85,7 +85,7 @@ export const mutants: readonly Mutant[] = [
   mutant(
     'a fact tells of volatile entries as durable',
     inFile(
-      'consensus/gossip.ts',
+      'consensus/gossip/gossip.ts',
       'noPosition : positionAt(log, replica.durableIndex)',
       'noPosition : lastPosition(log)',
     ),
@@ -106,7 +106,7 @@ export const mutants: readonly Mutant[] = [
       'event.index = Math.min(event.index, replica.log.lastIndex) as LogIndex;',
     ),
     inFile(
-      'consensus/events.ts',
+      'consensus/state/events.ts',
       'readonly logGeneration: number; readonly index: LogIndex }',
       'readonly logGeneration: number; index: LogIndex }',
     ),
@@ -124,7 +124,7 @@ export const mutants: readonly Mutant[] = [
     inFile(pulling, 'if (!isNewerLog || firstNew.index', 'if (firstNew.index'),
     inFile(pulling, 'if (!isNewerLog || refused', 'if (refused'),
     inFile(
-      'consensus/sync-source.ts',
+      'consensus/replication/sync-source.ts',
       'comparePositions(fact.last, lastPosition(replica.log)) > 0;\n}',
       'comparePositions(fact.last, lastPosition(replica.log)) !== 0;\n}',
     ),
@@ -141,11 +141,11 @@ export const mutants: readonly Mutant[] = [
     'a higher term is overlooked',
     inFile(pulling, '  observeTerm(replica, turn, last.term);\n', ''),
     inFile(
-      'consensus/envelope.ts',
+      'consensus/gossip/envelope.ts',
       "  if (standing === 'member') observeTerm(replica, turn, envelope.term);\n",
       '',
     ),
-    inFile('consensus/envelope.ts', '  observeTerm(replica, turn, fact.term);\n', ''),
+    inFile('consensus/gossip/envelope.ts', '  observeTerm(replica, turn, fact.term);\n', ''),
   ),
   mutant(
     'a gap in the stream is appended',
@@ -182,7 +182,7 @@ export const mutants: readonly Mutant[] = [
   mutant(
     'a candidate is voted for although its log lacks entries',
     inFile(
-      'consensus/support.ts',
+      'consensus/election/pre-vote.ts',
       ' &&\n  comparePositions(candidate.last, lastPosition(replica.log)) >= 0;',
       ';',
     ),
@@ -190,7 +190,7 @@ export const mutants: readonly Mutant[] = [
   mutant(
     'logs are compared by their length',
     inFile(
-      'consensus/position.ts',
+      'consensus/state/position.ts',
       'a.term === b.term ? a.index - b.index : a.term - b.term;\n\nexport const compareConfigIds',
       'a.index - b.index;\n\nexport const compareConfigIds',
     ),
@@ -198,7 +198,7 @@ export const mutants: readonly Mutant[] = [
   mutant(
     'half of the servers are a quorum',
     inFile(
-      'consensus/quorum.ts',
+      'consensus/state/quorum.ts',
       'Math.floor(voterCount / 2) + 1',
       'Math.max(1, Math.floor(voterCount / 2))',
     ),
@@ -206,7 +206,7 @@ export const mutants: readonly Mutant[] = [
   mutant(
     'a new term is not durable before it is told',
     inFile(
-      'consensus/roles.ts',
+      'consensus/election/roles.ts',
       "  turn.effects.push({ type: 'persistVote', term, vote: undefined });\n",
       '',
     ),
@@ -222,12 +222,12 @@ export const mutants: readonly Mutant[] = [
   mutant(
     'followers keep a dead leader alive by telling each other of it',
     inFile(
-      'consensus/rounds.ts',
+      'consensus/election/rounds.ts',
       'if (compareRounds(fact.seen, replica.evidence.seen) <= 0) return;',
       'if (compareRounds(fact.seen, replica.evidence.seen) < 0) return;',
     ),
     inFile(
-      'consensus/rounds.ts',
+      'consensus/election/rounds.ts',
       "awaitLeader(replica);\n  if (replica.role === 'candidate'",
       'replica.evidence.seenAt = turn.now;\n  awaitLeader(replica);\n' +
         "  if (replica.role === 'candidate'",
@@ -236,12 +236,12 @@ export const mutants: readonly Mutant[] = [
   mutant(
     'a wiped server is taken for the one it was',
     inFile(
-      'consensus/gossip.ts',
+      'consensus/gossip/gossip.ts',
       'return isMember(config, { id: owner, directoryId });',
       'return config.members.some(({ id }) => id === owner) && directoryId.length > 0;',
     ),
     inFile(
-      'consensus/joining.ts',
+      'consensus/membership/join.ts',
       'if (own.directoryId !== directoryId) {',
       'if (own.directoryId.length === 0) {',
     ),
@@ -250,7 +250,7 @@ export const mutants: readonly Mutant[] = [
   mutant(
     'facts of a new boot are taken for older ones',
     inFile(
-      'consensus/gossip.ts',
+      'consensus/gossip/gossip.ts',
       '  if (fact.incarnation !== known.incarnation) return fact.incarnation > known.incarnation;\n',
       '',
     ),
@@ -258,7 +258,7 @@ export const mutants: readonly Mutant[] = [
   mutant(
     'a read is answered without asking who leads',
     inFile(
-      'consensus/reads.ts',
+      'consensus/reads/read-index.ts',
       'round <= leadership.confirmedRound;',
       'round >= 0 || leadership.confirmedRound > 0;',
     ),
@@ -266,7 +266,7 @@ export const mutants: readonly Mutant[] = [
   mutant(
     'a new leader answers reads before it knows what is committed',
     inFile(
-      'consensus/reads.ts',
+      'consensus/reads/read-index.ts',
       '  if (commit.term !== term) return;\n',
       '  if (commit.term > term) return;\n',
     ),
@@ -274,19 +274,19 @@ export const mutants: readonly Mutant[] = [
   mutant(
     'a retried command takes effect again',
     inFile(
-      'machines/frame/sessions.ts',
+      'machines/runtime/sessions.ts',
       'return session.answers.get(sequence)?.result;',
       'return undefined;',
     ),
   ),
   mutant(
     'a write is told to be durable without a sync',
-    inFile('storage/segment.ts', 'await syncOnce(segment.file);', ''),
+    inFile('storage/log/segment.ts', 'await syncOnce(segment.file);', ''),
   ),
   mutant(
     'the name of a new log file is not durable',
     inFile(
-      'storage/segment.ts',
+      'storage/log/segment.ts',
       '  await fileSystem.inBackground.syncDirectory(directory);\n  return {',
       '  return {',
     ),
@@ -294,12 +294,12 @@ export const mutants: readonly Mutant[] = [
   mutant(
     'a torn write is left in the file',
     inFile(
-      'storage/read-log-files.ts',
+      'storage/log/read-log-files.ts',
       "    if (ending.type === 'torn') await cutAt(segment, segment.endOffset);\n",
       '',
     ),
     inFile(
-      'storage/scan-segment.ts',
+      'storage/log/scan-segment.ts',
       'record === undefined || record.previousCrc !== segment.lastCrc',
       'record === undefined',
     ),
@@ -307,7 +307,7 @@ export const mutants: readonly Mutant[] = [
   mutant(
     'a record is believed without its checksum',
     inFile(
-      'storage/record.ts',
+      'storage/log/record.ts',
       '  if (crc32(source.subarray(offset + 12, end)) !== crc) return undefined;\n',
       '',
     ),
@@ -315,7 +315,7 @@ export const mutants: readonly Mutant[] = [
   mutant(
     'removed entries are told to be durable',
     inFile(
-      'storage/write-ahead-log.ts',
+      'storage/log/write-ahead-log.ts',
       '    if (this.#isSettled && index > 0)',
       '    if (index > 0)',
     ),
@@ -323,20 +323,24 @@ export const mutants: readonly Mutant[] = [
   mutant(
     'a truncation is not durable before what follows it',
     inFile(
-      'storage/segment.ts',
+      'storage/log/segment.ts',
       '  await segment.file.truncate(offset);\n  await segment.file.datasync();\n',
       '',
     ),
   ),
   mutant(
     'the metadata is overwritten in place',
-    inFile('storage/metadata.ts', 'writeAndSync(temporary,', 'writeAndSync(this.#path,'),
-    inFile('storage/metadata.ts', '    this.#fileSystem.rename(temporary, this.#path);\n', ''),
+    inFile('storage/metadata/metadata.ts', 'writeAndSync(temporary,', 'writeAndSync(this.#path,'),
+    inFile(
+      'storage/metadata/metadata.ts',
+      '    this.#fileSystem.rename(temporary, this.#path);\n',
+      '',
+    ),
   ),
   mutant(
     'a snapshot is put in the place of a log that has come further',
     inFile(
-      'consensus/install-snapshot.ts',
+      'consensus/replication/install-snapshot.ts',
       "  if (position.index <= replica.commit.index || replica.role === 'leader') return;\n",
       '',
     ),
@@ -344,14 +348,14 @@ export const mutants: readonly Mutant[] = [
   mutant(
     'a log is kept although the snapshot contradicts it',
     inFile(
-      'consensus/install-snapshot.ts',
+      'consensus/replication/install-snapshot.ts',
       'holds(log, position) && replica.durableIndex >= position.index',
       'log.lastIndex >= position.index && holds(log, log.base)',
     ),
   ),
   mutant(
     'a log that was cut knows of entries before its base after a restart',
-    inFile('consensus/log.ts', '  compactLog(log, base);\n  return log;', '  return log;'),
+    inFile('consensus/state/log.ts', '  compactLog(log, base);\n  return log;', '  return log;'),
   ),
   ...clockMutants,
   ...backupMutants,

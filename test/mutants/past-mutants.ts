@@ -1,10 +1,10 @@
 import { inFile, keyMutant, type Mutant } from './mutant.ts';
 
-const history = 'machines/keys/history.ts';
-const keys = 'machines/keys/keys.ts';
-const change = 'machines/keys/change.ts';
-const operations = 'machines/keys/operations.ts';
-const watching = 'machines/keys/watching.ts';
+const history = 'machines/kv/history.ts';
+const keys = 'machines/kv/machine.ts';
+const change = 'machines/kv/change.ts';
+const operations = 'machines/kv/operations.ts';
+const watching = 'machines/kv/watch.ts';
 const table = 'machines/leases/lease-table.ts';
 
 /** A past that is kept badly, watches of it, and what hangs on leases. */
@@ -108,7 +108,7 @@ export const pastMutants: readonly Mutant[] = [
   ),
   keyMutant(
     'the end of a range belongs to it',
-    inFile('machines/keys/reserved.ts', 'key < end);', 'key <= end);'),
+    inFile('machines/kv/reserved.ts', 'key < end);', 'key <= end);'),
   ),
   keyMutant(
     'what somebody made for one thing is shared with others',
@@ -129,7 +129,7 @@ export const pastMutants: readonly Mutant[] = [
   keyMutant(
     'a key that has moved to another lease still hangs on the first',
     inFile(
-      'machines/keys/attached.ts',
+      'machines/kv/lease-index.ts',
       'before === 0 ? attached : attached.without(',
       'before === 0 || after > 0 ? attached : attached.without(',
     ),

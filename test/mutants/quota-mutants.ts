@@ -1,8 +1,8 @@
 import { inFile, type Mutant, machineMutant, mutant } from './mutant.ts';
 
-const check = 'machines/frame/quota-check.ts';
-const state = 'machines/frame/replicated-state.ts';
-const manager = 'host/quota-manager.ts';
+const check = 'machines/runtime/quota-check.ts';
+const state = 'machines/runtime/replicated-state.ts';
+const manager = 'host/core/quota-manager.ts';
 
 /** Faults in the accounting, enforcement and selection of the memory quota. */
 export const quotaMutants: readonly Mutant[] = [
@@ -24,16 +24,16 @@ export const quotaMutants: readonly Mutant[] = [
   ),
   machineMutant(
     'quota: snapshots lose the quota',
-    inFile('machines/frame/state-records.ts', 'quota: state.quotaBytes', 'quota: undefined'),
+    inFile('machines/runtime/snapshot-records.ts', 'quota: state.quotaBytes', 'quota: undefined'),
   ),
   machineMutant(
     'quota: deleted keys still count',
-    inFile('machines/keys/change.ts', 'sumKeyBytes(gone)', 'sumKeyBytes([])'),
+    inFile('machines/kv/change.ts', 'sumKeyBytes(gone)', 'sumKeyBytes([])'),
   ),
   machineMutant(
     'quota: the estimate depends on the height of a radix tree',
     inFile(
-      'machines/numbered-map.ts',
+      'common/collections/radix-map.ts',
       'if (number >= (spans[height] ?? 1))',
       'if (number + height > 0)',
     ),

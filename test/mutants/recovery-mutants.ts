@@ -1,7 +1,7 @@
 import { aimedAt, inFile, type Mutant } from './mutant.ts';
 
-const recovery = 'consensus/recovery.ts';
-const outdated = 'consensus/outdated.ts';
+const recovery = 'consensus/recovery/log-loss.ts';
+const outdated = 'consensus/recovery/rollback-detection.ts';
 
 const damageMutant = aimedAt('damage');
 
@@ -12,7 +12,7 @@ export const recoveryMutants: readonly Mutant[] = [
   damageMutant(
     'a server that has lost a part of its log votes',
     inFile(
-      'consensus/replica.ts',
+      'consensus/state/replica.ts',
       '!replica.recovery.isRecovering && isVoter(replica)',
       'isVoter(replica)',
     ),
@@ -73,7 +73,7 @@ export const recoveryMutants: readonly Mutant[] = [
   ),
   copyMutant(
     'a server passes over what others know of it',
-    inFile('consensus/envelope.ts', '  if (isBeyondUs(replica, fact)) {', '  if (!fact) {'),
+    inFile('consensus/gossip/envelope.ts', '  if (isBeyondUs(replica, fact)) {', '  if (!fact) {'),
   ),
   copyMutant(
     'a log that reaches as far is whole, whatever it ends in',
@@ -93,16 +93,24 @@ export const recoveryMutants: readonly Mutant[] = [
   ),
   copyMutant(
     'what an older copy says of itself is believed',
-    inFile('consensus/envelope.ts', '!isHeard || isOfForgottenBoot(replica, fact)', '!isHeard'),
+    inFile(
+      'consensus/gossip/envelope.ts',
+      '!isHeard || isOfForgottenBoot(replica, fact)',
+      '!isHeard',
+    ),
   ),
   copyMutant(
     'boots that count alike are taken for one',
-    inFile('consensus/incarnation.ts', 'one !== other && bootOf(one)', 'one < 0 && bootOf(one)'),
+    inFile(
+      'consensus/state/incarnation.ts',
+      'one !== other && bootOf(one)',
+      'one < 0 && bootOf(one)',
+    ),
   ),
   copyMutant(
     'nobody is told of the boot that was known of it before a restart',
     inFile(
-      'consensus/gossip.ts',
+      'consensus/gossip/gossip.ts',
       '  if (!replica.facts.has(peer.id)) news.push(...rememberedFact(replica, peer.id));\n',
       '',
     ),
@@ -110,7 +118,7 @@ export const recoveryMutants: readonly Mutant[] = [
   copyMutant(
     'a copy with the higher number of two that count alike has shown itself',
     inFile(
-      'consensus/envelope.ts',
+      'consensus/gossip/envelope.ts',
       '!isNewer(known, own.fact) && !isOfForgottenBoot(replica, own.fact)',
       '!isNewer(known, own.fact)',
     ),

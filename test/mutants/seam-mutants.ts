@@ -1,9 +1,9 @@
 import { inFile, keyMutant, leaseMutant, type Mutant, machineMutant, mutant } from './mutant.ts';
 
-const frame = 'machines/frame/replicated-state.ts';
-const records = 'machines/frame/state-records.ts';
-const keeper = 'host/lease-keeper.ts';
-const locks = 'machines/keys/locks.ts';
+const frame = 'machines/runtime/replicated-state.ts';
+const records = 'machines/runtime/snapshot-records.ts';
+const keeper = 'host/leases/lease-manager.ts';
+const locks = 'machines/kv/locks.ts';
 
 /** Bugs of the seam between the log and its machines, and of what only the leader counts. */
 export const seamMutants: readonly Mutant[] = [
@@ -39,7 +39,7 @@ export const seamMutants: readonly Mutant[] = [
   mutant(
     'the level is raised when most members understand it',
     inFile(
-      'host/level-raiser.ts',
+      'host/core/feature-level.ts',
       'view.membersBelow(level, cluster).length > 0',
       'view.membersBelow(level, cluster).length > 1',
     ),
@@ -64,7 +64,7 @@ export const seamMutants: readonly Mutant[] = [
   mutant(
     'what one request does to the keys has the revision of the one before it',
     inFile(
-      'machines/keys/change.ts',
+      'machines/kv/change.ts',
       'return { revision: newestRevision(before) + 1, firstPlace,',
       'return { revision: newestRevision(before) + (draft.at.item === 0 ? 1 : 0), firstPlace,',
     ),
@@ -92,7 +92,7 @@ export const seamMutants: readonly Mutant[] = [
   keyMutant(
     'a lease that the log has renewed ends all the same',
     inFile(
-      'machines/leases/leases.ts',
+      'machines/leases/machine.ts',
       'leaseOf(draft, lease)?.renewals === renewals,',
       'renewals >= 0 && leaseOf(draft, lease) !== undefined,',
     ),
@@ -100,7 +100,7 @@ export const seamMutants: readonly Mutant[] = [
   mutant(
     'history is cut a revision too far',
     inFile(
-      'machines/keys/operations.ts',
+      'machines/kv/operations.ts',
       'draft.set(keysSlot, compacted(state, revision));',
       'draft.set(keysSlot, compacted(state, Math.min(revision + 1, newestRevision(state))));',
     ),
@@ -108,7 +108,7 @@ export const seamMutants: readonly Mutant[] = [
   mutant(
     'a count leaves out the first key',
     inFile(
-      'machines/keys/select.ts',
+      'machines/kv/select.ts',
       'const count = keys.count(range.start, range.end);',
       'const count = Math.max(0, keys.count(range.start, range.end) - 1);',
     ),
@@ -166,7 +166,7 @@ export const seamMutants: readonly Mutant[] = [
   mutant(
     'what hung on a lease outlives it',
     inFile(
-      'machines/keys/keys.ts',
+      'machines/kv/machine.ts',
       'const gone = eraseOfLease(draft, lease);',
       'const gone = draft.at.item === 0 ? [] : eraseOfLease(draft, lease);',
     ),

@@ -1,4 +1,4 @@
-import type { FaultKind } from '../../src/simulation/options.ts';
+import type { FaultKind } from '../../src/simulation/core/options.ts';
 import { isAimedAtLeases, optionsFor } from '../../src/simulation/options-for-seed.ts';
 import { runSeed } from '../../src/simulation/run-seed.ts';
 

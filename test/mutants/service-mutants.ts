@@ -5,17 +5,17 @@ const serviceMutant = aimedAt('services');
 /** Of what really runs: seeds with agents. */
 const fleetMutant = aimedAt('fleet');
 
-const tending = 'machines/services/tending.ts';
-const deploying = 'machines/services/deploying.ts';
-const life = 'machines/services/life.ts';
-const settle = 'machines/services/settle.ts';
-const publishing = 'machines/services/publishing.ts';
+const tending = 'machines/services/node-operations.ts';
+const deploying = 'machines/services/deploy.ts';
+const life = 'machines/services/lifecycle.ts';
+const settle = 'machines/services/reconcile.ts';
+const publishing = 'machines/services/published-ports.ts';
 const unit = 'machines/services/unit.ts';
 const fleet = 'machines/services/fleet.ts';
 const placement = 'machines/services/placement.ts';
-const balance = 'machines/services/balance.ts';
-const lease = 'host/node-lease.ts';
-const agent = 'agent/agent.ts';
+const balance = 'machines/services/rebalance.ts';
+const lease = 'host/services/node-lease.ts';
+const agent = 'orchestrator/agent/agent.ts';
 
 /** Bugs of who runs what, where; and of who ends it. */
 export const serviceMutants: readonly Mutant[] = [

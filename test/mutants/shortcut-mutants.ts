@@ -3,27 +3,31 @@ import { aimedAt, inFile, type Mutant, mutant } from './mutant.ts';
 const gatewayMutant = aimedAt('gateway');
 const machineMutant = aimedAt('machines');
 
-const frame = 'machines/frame/replicated-state.ts';
-const segment = 'storage/segment.ts';
-const wireFact = 'transport/wire-fact.ts';
+const frame = 'machines/runtime/replicated-state.ts';
+const segment = 'storage/log/segment.ts';
+const wireFact = 'transport/wire/fact.ts';
 
 /** Bugs in what is there for speed alone: shared messages and entries, caches, skipped work. */
 export const shortcutMutants: readonly Mutant[] = [
   gatewayMutant(
     'a put is acknowledged by the answer to another message',
-    inFile('client/command-pipeline.ts', '#outstanding.get(ack.sequence)', '#outstanding.all()[0]'),
+    inFile(
+      'client/write/command-pipeline.ts',
+      '#outstanding.get(ack.sequence)',
+      '#outstanding.all()[0]',
+    ),
   ),
   gatewayMutant(
     'each new put gives a silent leader more time',
     inFile(
-      'client/stall-guard.ts',
+      'client/write/stall-detector.ts',
       'this.#standstill?.refresh();',
       'this.#standstill?.refresh(); this.#silence?.refresh();',
     ),
   ),
   gatewayMutant(
     'the refusal of one message rejects all that are under way',
-    inFile('client/under-way.ts', 'flight?.requestId === requestId', 'flight !== undefined'),
+    inFile('client/write/in-flight.ts', 'flight?.requestId === requestId', 'flight !== undefined'),
   ),
   machineMutant(
     'a shared entry that comes again is applied again, but for its first request',
@@ -39,7 +43,7 @@ export const shortcutMutants: readonly Mutant[] = [
   ),
   machineMutant(
     'answers that a client may still need are lost when their map is renewed',
-    inFile('lists/renewed.ts', 'new Map(map)', 'new Map()'),
+    inFile('common/collections/copy-map.ts', 'new Map(map)', 'new Map()'),
   ),
   mutant(
     'the bytes of a fact are kept by its owner, and go stale',
@@ -53,7 +57,7 @@ export const shortcutMutants: readonly Mutant[] = [
   ),
   mutant(
     'a read is answered although its lease has ended meanwhile',
-    inFile('host/read-gate.ts', 'if (leftMs <= 0) {', 'if (false) {'),
+    inFile('host/core/read-barrier.ts', 'if (leftMs <= 0) {', 'if (false) {'),
   ),
   mutant(
     'what is to be written through is only written',
@@ -73,6 +77,6 @@ export const shortcutMutants: readonly Mutant[] = [
   ),
   mutant(
     'entries that were read at a start are overwritten by the next file',
-    inFile('storage/read-log-files.ts', '    this.tail.copyFrom(firstIndex);\n', ''),
+    inFile('storage/log/read-log-files.ts', '    this.tail.copyFrom(firstIndex);\n', ''),
   ),
 ];

@@ -1,18 +1,22 @@
 import { inFile, type Mutant, mutant } from './mutant.ts';
 
-const election = 'consensus/election.ts';
-const support = 'consensus/support.ts';
-const fruitless = 'consensus/fruitless.ts';
+const election = 'consensus/election/election.ts';
+const support = 'consensus/election/pre-vote.ts';
+const fruitless = 'consensus/election/stalled-leader.ts';
 
 /** Leaders that are taken for dead, or for living, when they are not. */
 export const silenceMutants: readonly Mutant[] = [
   mutant(
     'a leader whose machine refuses connections is dead at once',
-    inFile('consensus/rounds.ts', '? deadAfterRounds * replica.timings.heartbeatIntervalMs', '? 0'),
+    inFile(
+      'consensus/election/rounds.ts',
+      '? deadAfterRounds * replica.timings.heartbeatIntervalMs',
+      '? 0',
+    ),
   ),
   mutant(
     'whoever refuses connections is taken for the leader',
-    inFile('consensus/refusal.ts', 'replica.leader !== id || ', ''),
+    inFile('consensus/election/connection-refused.ts', 'replica.leader !== id || ', ''),
   ),
   mutant(
     'all who have lost a dead leader support each other',
@@ -41,20 +45,24 @@ export const silenceMutants: readonly Mutant[] = [
   mutant(
     'a detour goes on when the leader is reached again',
     inFile(
-      'consensus/sync-source.ts',
+      'consensus/replication/sync-source.ts',
       "replica.pulling.isDetour && choice.reason === 'leader'",
       'false',
     ),
   ),
   mutant(
     'who asks for what is still on its way to the source is refused',
-    inFile('consensus/serve-entries.ts', 'if (isEarly(', 'if (!isEarly && isEarly('),
+    inFile('consensus/replication/serve-entries.ts', 'if (isEarly(', 'if (!isEarly && isEarly('),
   ),
   mutant(
     'two neighbours far from the leader go over to each other',
-    inFile('consensus/sync-source.ts', '(isFirstOfEquals(replica, better) ? 2 : 1)', '1'),
     inFile(
-      'consensus/sync-source.ts',
+      'consensus/replication/sync-source.ts',
+      '(isFirstOfEquals(replica, better) ? 2 : 1)',
+      '1',
+    ),
+    inFile(
+      'consensus/replication/sync-source.ts',
       'function isFirstOfEquals',
       'export function isFirstOfEquals',
     ),
@@ -78,16 +86,20 @@ export const silenceMutants: readonly Mutant[] = [
   ),
   mutant(
     'a source on a slow line is left before it has brought anything, each time anew',
-    inFile('consensus/patience.ts', 'Math.max(neededMs, ', 'Math.max(0 * neededMs, '),
+    inFile(
+      'consensus/replication/pull-timeout.ts',
+      'Math.max(neededMs, ',
+      'Math.max(0 * neededMs, ',
+    ),
   ),
   mutant(
     'a distant source is left before its first answer can have come',
-    inFile('consensus/patience.ts', 'peer.roundTripMs', '0'),
+    inFile('consensus/replication/pull-timeout.ts', 'peer.roundTripMs', '0'),
   ),
   mutant(
     'a leader gives up while the others wait for a snapshot',
     inFile(
-      'consensus/living-voters.ts',
+      'consensus/state/live-voters.ts',
       ' && last.index >= log.base.index',
       ' && last.index >= 0 * log.base.index',
     ),
@@ -111,7 +123,7 @@ export const silenceMutants: readonly Mutant[] = [
   mutant(
     'a leader that has given up is waited for like a living one',
     inFile(
-      'consensus/envelope.ts',
+      'consensus/gossip/envelope.ts',
       '  considerResignation(replica, turn, fact);\n',
       '  void considerResignation;\n',
     ),

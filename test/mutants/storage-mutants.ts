@@ -1,44 +1,44 @@
 import { inFile, type Mutant, mutant } from './mutant.ts';
 
-const metadata = 'storage/metadata.ts';
-const log = 'storage/write-ahead-log.ts';
-const snapshots = 'storage/snapshot-file.ts';
-const archive = 'storage/journal-archive.ts';
-const reading = 'storage/read-log-files.ts';
+const metadata = 'storage/metadata/metadata.ts';
+const log = 'storage/log/write-ahead-log.ts';
+const snapshots = 'storage/snapshot/snapshot-file.ts';
+const archive = 'storage/archive/journal-archive.ts';
+const reading = 'storage/log/read-log-files.ts';
 
 /** Files that forget, or believe what they should not. */
 export const storageMutants: readonly Mutant[] = [
   mutant(
     'data directory: the lock admits a server while a reader holds it',
     inFile(
-      'storage/directory-lock.ts',
+      'storage/fs/directory-lock.ts',
       "acquire(directory, 'exclusive')",
       "acquire(directory, 'shared')",
     ),
   ),
   mutant(
     'data directory: the PID file of a running 0.3.0 server is ignored',
-    inFile('storage/directory-lock.ts', 'return isAlive(owner);', 'return false;'),
+    inFile('storage/fs/directory-lock.ts', 'return isAlive(owner);', 'return false;'),
   ),
   mutant(
     'data directory: a start deletes foreign temporary files',
-    inFile('storage/owned-files.ts', 'temporaryNames.has(name)', "name.endsWith('.part')"),
+    inFile('storage/fs/owned-files.ts', 'temporaryNames.has(name)', "name.endsWith('.part')"),
   ),
   mutant(
     'data directory: quarantine deletes foreign directories',
-    inFile('storage/set-aside.ts', 'namePattern.test(name)', "name.startsWith('damaged-')"),
+    inFile('storage/fs/quarantine.ts', 'namePattern.test(name)', "name.startsWith('damaged-')"),
   ),
   mutant(
     'data directory: a start ignores an interrupted installation',
-    inFile('storage/data-directory.ts', 'await finishInstall(fileSystem, path);', ''),
+    inFile('storage/metadata/data-directory.ts', 'await finishInstall(fileSystem, path);', ''),
   ),
   mutant(
     'data directory: moved files are not synced',
-    inFile('storage/install-state.ts', 'fileSystem.syncDirectory(to);', ''),
+    inFile('storage/fs/install-state.ts', 'fileSystem.syncDirectory(to);', ''),
   ),
   mutant(
     'a reader of the log goes on where it ended, although it was cut there',
-    inFile('storage/segment.ts', '  segment.readEnd = undefined;\n', ''),
+    inFile('storage/log/segment.ts', '  segment.readEnd = undefined;\n', ''),
   ),
   mutant(
     'a new configuration loses the vote',
@@ -71,7 +71,7 @@ export const storageMutants: readonly Mutant[] = [
   mutant(
     'metadata is believed without its checksum',
     inFile(
-      'storage/metadata-document.ts',
+      'storage/metadata/metadata-document.ts',
       '!isOfVersion1 && checksum !== checksumOf(content)',
       '!isOfVersion1 && checksum === undefined',
     ),
@@ -87,18 +87,22 @@ export const storageMutants: readonly Mutant[] = [
   mutant(
     'a headless file counts as never begun',
     inFile(
-      'storage/scan-segment.ts',
+      'storage/log/scan-segment.ts',
       '!(options.isKnown ?? hasHeader(content))',
       '!hasHeader(content)',
     ),
   ),
   mutant(
     'a log file under the name of another one is a stranger',
-    inFile('storage/scan-segment.ts', '  if (ownerOf(header) === directoryId) return false;\n', ''),
+    inFile(
+      'storage/log/scan-segment.ts',
+      '  if (ownerOf(header) === directoryId) return false;\n',
+      '',
+    ),
   ),
   mutant(
     'a server that lost a part of its log does not remember it',
-    inFile('storage/recover-log.ts', '  floorStore.update({ isRecovering: true });\n', ''),
+    inFile('storage/log/recover-log.ts', '  floorStore.update({ isRecovering: true });\n', ''),
   ),
   mutant(
     'the floor is raised before the new file is there',
@@ -119,7 +123,11 @@ export const storageMutants: readonly Mutant[] = [
   ),
   mutant(
     'the floor still asks for files that a compaction removes',
-    inFile('storage/log-floor.ts', 'this.set({ ...floor, firstIndex });', 'this.set(floor);'),
+    inFile(
+      'storage/log/log-watermark.ts',
+      'this.set({ ...floor, firstIndex });',
+      'this.set(floor);',
+    ),
   ),
   mutant(
     'a compaction raises the floor above a log that is just being cut',
@@ -154,7 +162,7 @@ export const storageMutants: readonly Mutant[] = [
   mutant(
     'an archive whose files are gone numbers anew',
     inFile(
-      'storage/archive-floor.ts',
+      'storage/archive/archive-manifest.ts',
       'const lastSeq = Math.max(known?.lastSeq ?? 0, newest?.lastSeq ?? 0);',
       'const lastSeq = newest?.lastSeq ?? 0;',
     ),
@@ -166,7 +174,7 @@ export const storageMutants: readonly Mutant[] = [
   mutant(
     'an archive file that was cut between two frames is whole',
     inFile(
-      'storage/archive-file.ts',
+      'storage/archive/archive-file.ts',
       'if (next !== lastSeq + 1) throw',
       'if (next > lastSeq + 1) throw',
     ),
@@ -211,7 +219,7 @@ export const storageMutants: readonly Mutant[] = [
   mutant(
     'a hole between archive and log is not seen',
     inFile(
-      'host/journal-reader.ts',
+      'host/core/journal-reader.ts',
       '(known !== undefined && known.index >= log.firstIndex && known.first <= firstSeq)',
       '(known !== undefined && known.index >= 0)',
     ),
@@ -219,13 +227,13 @@ export const storageMutants: readonly Mutant[] = [
   mutant(
     'a hole that was filled is taken to reach further into the log',
     inFile(
-      'host/journal-reader.ts',
+      'host/core/journal-reader.ts',
       'throughIndex: next.index - 1 };',
       'throughIndex: next.index };',
     ),
   ),
   mutant(
     'a damaged part of the log goes although the archive lacks what is in it',
-    inFile('host/compactor.ts', 'if (index > heldIndex) return false;', ''),
+    inFile('host/core/compactor.ts', 'if (index > heldIndex) return false;', ''),
   ),
 ];

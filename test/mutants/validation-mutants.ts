@@ -2,7 +2,7 @@ import { aimedAt, inFile, type Mutant } from './mutant.ts';
 
 const transaction = 'server/validation/transaction.ts';
 const jobs = 'server/validation/jobs.ts';
-const checks = 'server/command-checks.ts';
+const checks = 'server/rpc/validate-commands.ts';
 
 const mutant = (name: string, file: string, from: string, to: string): Mutant =>
   aimedAt('gateway')(`validation: ${name}`, inFile(file, from, to));
@@ -28,13 +28,13 @@ export const validationMutants: readonly Mutant[] = [
   ),
   mutant(
     'bytes around a stored element are lost',
-    'codec/stored-json.ts',
+    'common/codec/stored-json.ts',
     ' && around.every(isArrayPunctuation)',
     '',
   ),
   mutant(
     'a migrated key cannot be encoded',
-    'machines/keys/migrated-key.ts',
+    'machines/kv/migrated-key.ts',
     'keyMaxBytes + 1',
     'keyMaxBytes',
   ),

@@ -1,15 +1,15 @@
 import test, { type ExecutionContext } from 'ava';
-import { openBackup } from '../../src/client/backup-stream.ts';
-import { ServerCalls } from '../../src/client/server-calls.ts';
-import { ServerDirectory } from '../../src/client/server-directory.ts';
-import { ClusterError } from '../../src/errors/cluster-error.ts';
+import { openBackup } from '../../src/client/cluster/backup-stream.ts';
+import { ServerCalls } from '../../src/client/connection/server-calls.ts';
+import { ServerDirectory } from '../../src/client/connection/server-directory.ts';
+import { ClusterError } from '../../src/common/errors/cluster-error.ts';
+import type { BackupPart } from '../../src/formats/backup-items.ts';
+import type { ServerContext } from '../../src/server/core/server-context.ts';
 import { backup } from '../../src/server/rpc/backup.ts';
-import type { ServerContext } from '../../src/server/server-context.ts';
-import type { BackupPart } from '../../src/storage/backup-items.ts';
 import type { BackupReply } from '../../src/transport/generated/gossipraft/BackupReply.ts';
 import type { ClientToServerHandlers } from '../../src/transport/generated/gossipraft/ClientToServer.ts';
-import { startGrpcServer } from '../../src/transport/grpc-server.ts';
-import { ClientToServer } from '../../src/transport/proto-definitions.ts';
+import { startGrpcServer } from '../../src/transport/grpc/grpc-server.ts';
+import { ClientToServer } from '../../src/transport/grpc/proto-definitions.ts';
 import { freePorts } from '../fixtures/free-ports.ts';
 import { PostedObjects } from '../host/journal-runs.ts';
 

@@ -1,8 +1,8 @@
 import { EventEmitter } from 'node:events';
 import test from 'ava';
-import { clientService } from '../../src/server/client-service.ts';
+import { clientService } from '../../src/server/rpc/client-service.ts';
 import type { Refused } from '../../src/transport/generated/gossipraft/Refused.ts';
-import { ClientToServer } from '../../src/transport/proto-definitions.ts';
+import { ClientToServer } from '../../src/transport/grpc/proto-definitions.ts';
 
 type Reply = { readonly refused?: Refused; readonly ended?: Refused };
 

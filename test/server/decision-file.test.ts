@@ -2,7 +2,7 @@ import { existsSync, mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSy
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import test, { type ExecutionContext } from 'ava';
-import { DecisionFile, decisionPath } from '../../src/server/decision-file.ts';
+import { DecisionFile, decisionPath } from '../../src/server/services/decision-file.ts';
 import { ServicesOnLog } from '../fixtures/services-on-log.ts';
 
 function newFolder(t: ExecutionContext): string {

@@ -1,11 +1,11 @@
 import assert from 'node:assert/strict';
 import { EventEmitter } from 'node:events';
 import { status } from '@grpc/grpc-js';
-import type { DeskListener } from '../../src/host/job-dispatcher.ts';
-import type { AckSubscriber } from '../../src/host/requests.ts';
-import { decodeCommand } from '../../src/machines/frame/command.ts';
-import { encodeFilter, encodeQuery } from '../../src/machines/query.ts';
-import { clientService } from '../../src/server/client-service.ts';
+import type { AckSubscriber } from '../../src/host/core/pending-requests.ts';
+import type { DeskListener } from '../../src/host/jobs/dispatcher.ts';
+import { decodeCommand } from '../../src/machines/runtime/command.ts';
+import { encodeFilter, encodeQuery } from '../../src/machines/runtime/query.ts';
+import { clientService } from '../../src/server/rpc/client-service.ts';
 import type { AckEntriesReply } from '../../src/transport/generated/gossipraft/AckEntriesReply.ts';
 import type { QueriesReply } from '../../src/transport/generated/gossipraft/QueriesReply.ts';
 import type { WatchReply } from '../../src/transport/generated/gossipraft/WatchReply.ts';

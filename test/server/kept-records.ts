@@ -11,9 +11,9 @@ import {
 } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import type { LogIndex, NodeId, Term } from '../../src/consensus/types.ts';
-import { TextRecords } from '../../src/server/text-records.ts';
-import { mebibyte } from '../../src/words.ts';
+import { mebibyte } from '../../src/common/types.ts';
+import type { LogIndex, NodeId, Term } from '../../src/consensus/state/types.ts';
+import { TextRecords } from '../../src/server/mirrors/text-mirror.ts';
 
 const before = 'NO-OP 1\nSET name1 Jaggu 1\n';
 

@@ -1,7 +1,7 @@
 import test from 'ava';
-import type { Host } from '../../src/host/host.ts';
-import { Requests } from '../../src/host/requests.ts';
-import { leave, silence } from '../../src/server/leave.ts';
+import type { Host } from '../../src/host/core/host.ts';
+import { Requests } from '../../src/host/core/pending-requests.ts';
+import { leave, silence } from '../../src/server/lifecycle/shutdown.ts';
 
 test('a leader that is handing over stops at once when all the others stop, too', async t => {
   const asked: string[] = [];

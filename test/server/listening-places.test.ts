@@ -1,9 +1,9 @@
 import { mock } from 'node:test';
 import test from 'ava';
-import { addressText, type Endpoint } from '../../src/addresses.ts';
-import { view } from '../../src/consensus/protocol.ts';
-import type { Config } from '../../src/consensus/types.ts';
-import { ListeningPlaces } from '../../src/server/listening-places.ts';
+import { addressText, type Endpoint } from '../../src/common/addresses.ts';
+import { view } from '../../src/consensus/index.ts';
+import type { Config } from '../../src/consensus/state/types.ts';
+import { ListeningPlaces } from '../../src/server/lifecycle/listen-addresses.ts';
 import { nodeId, replica, threeServers } from '../consensus/fixtures.ts';
 
 const movedTo = (address: string): Config => ({

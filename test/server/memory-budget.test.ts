@@ -1,10 +1,10 @@
 import test from 'ava';
+import { mebibyte } from '../../src/common/types.ts';
 import {
   memoryBudgetBytes,
   memoryWarnings,
   tailBudgetBytes,
-} from '../../src/server/memory-budget.ts';
-import { mebibyte } from '../../src/words.ts';
+} from '../../src/server/core/memory-budget.ts';
 
 const limits = { tailMaxBytes: 8 * mebibyte };
 const large = { heapLimitBytes: 4096 * mebibyte, nodeFlags: '', systemBytes: 65_536 * mebibyte };

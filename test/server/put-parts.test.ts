@@ -1,9 +1,9 @@
 import { EventEmitter } from 'node:events';
 import test from 'ava';
-import { clientService } from '../../src/server/client-service.ts';
+import { clientService } from '../../src/server/rpc/client-service.ts';
 import { putEntries } from '../../src/server/rpc/put-entries.ts';
 import type { PutEntriesReply } from '../../src/transport/generated/gossipraft/PutEntriesReply.ts';
-import { pieceMaxBytes, wholeMaxBytes } from '../../src/transport/pieces.ts';
+import { pieceMaxBytes, wholeMaxBytes } from '../../src/transport/wire/chunks.ts';
 
 const part = Buffer.alloc(pieceMaxBytes);
 const partsOfWhole = wholeMaxBytes / pieceMaxBytes;

@@ -2,13 +2,13 @@ import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import test from 'ava';
-import { makeDirectory } from '../../src/cli/make-directory.ts';
+import { makeDirectory } from '../../src/cli/backup/create-data-directory.ts';
+import type { LogIndex, Term } from '../../src/common/types.ts';
 import { loadConfiguration } from '../../src/config/load-configuration.ts';
-import { createReplicatedState } from '../../src/machines/frame/replicated-state.ts';
-import { bootReplica } from '../../src/server/boot-replica.ts';
-import { loadState } from '../../src/server/load-state.ts';
+import { createReplicatedState } from '../../src/machines/runtime/replicated-state.ts';
+import { bootReplica } from '../../src/server/lifecycle/boot-replica.ts';
+import { loadState } from '../../src/server/snapshot/load-state.ts';
 import { openServerStorage } from '../../src/storage/server-storage.ts';
-import type { LogIndex, Term } from '../../src/words.ts';
 
 test('servers of different backups found no cluster together', async t => {
   const root = mkdtempSync(join(tmpdir(), 'gossip-raft-origin-'));

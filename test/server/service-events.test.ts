@@ -1,6 +1,6 @@
 import test from 'ava';
-import { sentenceFor } from '../../src/events/sentences.ts';
-import { serviceEvents } from '../../src/server/service-events.ts';
+import { sentenceFor } from '../../src/common/events/messages.ts';
+import { serviceEvents } from '../../src/server/services/service-events.ts';
 import { ServicesOnLog } from '../fixtures/services-on-log.ts';
 
 /** What people are told of an entry. */

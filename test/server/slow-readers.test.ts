@@ -1,20 +1,20 @@
 import { EventEmitter } from 'node:events';
 import test from 'ava';
-import { utf8BytesOf } from '../../src/codec/byte-string.ts';
-import { encodeCommand } from '../../src/machines/frame/command.ts';
+import { utf8BytesOf } from '../../src/common/codec/byte-string.ts';
+import { mebibyte } from '../../src/common/types.ts';
+import { keyRange } from '../../src/machines/kv/key-range.ts';
+import { encodeCommand } from '../../src/machines/runtime/command.ts';
+import { answerQuery, encodeFilter, encodeQuery } from '../../src/machines/runtime/query.ts';
 import {
   applyEntry,
   createReplicatedState,
   type ReplicatedState,
-} from '../../src/machines/frame/replicated-state.ts';
-import { keyRange } from '../../src/machines/keys/key-range.ts';
-import { answerQuery, encodeFilter, encodeQuery } from '../../src/machines/query.ts';
-import { AckStream } from '../../src/server/ack-stream.ts';
-import { write } from '../../src/server/patient-stream.ts';
+} from '../../src/machines/runtime/replicated-state.ts';
+import { AckStream } from '../../src/server/rpc/ack-stream.ts';
 import { queries } from '../../src/server/rpc/queries.ts';
 import { watch } from '../../src/server/rpc/watch.ts';
-import { PullAnswers } from '../../src/transport/pull-answers.ts';
-import { mebibyte } from '../../src/words.ts';
+import { write } from '../../src/transport/grpc/backpressure.ts';
+import { PullAnswers } from '../../src/transport/peer/pull-replies.ts';
 import { at, entriesOf, fact, messageOf } from '../consensus/fixtures.ts';
 import { alone, only, putKey } from '../fixtures/commands.ts';
 

@@ -2,7 +2,7 @@ import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import test from 'ava';
-import { measureLogPrefix } from '../../src/server/text-log-prefix.ts';
+import { measureLogPrefix } from '../../src/server/mirrors/text-log-prefix.ts';
 
 test('the prefix of the text log ends at the right line wherever a read chunk ends', t => {
   const directory = mkdtempSync(join(tmpdir(), 'gossip-raft-'));

@@ -2,10 +2,10 @@ import { mkdtempSync, readdirSync, readFileSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import test from 'ava';
-import type { Entry, LogIndex, NodeId, Term } from '../../src/consensus/types.ts';
-import { type Command, encodeCommand } from '../../src/machines/frame/command.ts';
-import { applyEntry, createReplicatedState } from '../../src/machines/frame/replicated-state.ts';
-import { TextRecords } from '../../src/server/text-records.ts';
+import type { Entry, LogIndex, NodeId, Term } from '../../src/consensus/state/types.ts';
+import { type Command, encodeCommand } from '../../src/machines/runtime/command.ts';
+import { applyEntry, createReplicatedState } from '../../src/machines/runtime/replicated-state.ts';
+import { TextRecords } from '../../src/server/mirrors/text-mirror.ts';
 import { addTo, alone, only, putKey } from '../fixtures/commands.ts';
 
 const add = (sequence: number, key: string): Command =>

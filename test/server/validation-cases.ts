@@ -1,8 +1,8 @@
 import assert from 'node:assert/strict';
-import { utf8BytesOf } from '../../src/codec/byte-string.ts';
-import { encodeRequest, encodeTransact } from '../../src/machines/frame/command.ts';
-import type { Operation } from '../../src/machines/machines.ts';
-import { InvalidTransactions, readTransactions } from '../../src/server/command-checks.ts';
+import { utf8BytesOf } from '../../src/common/codec/byte-string.ts';
+import { encodeRequest, encodeTransact } from '../../src/machines/runtime/command.ts';
+import type { Operation } from '../../src/machines/runtime/registry.ts';
+import { InvalidTransactions, readTransactions } from '../../src/server/rpc/validate-commands.ts';
 import type { Case } from '../fixtures/cases.ts';
 import { append, only, putKey } from '../fixtures/commands.ts';
 import { unitOf } from '../fixtures/fleet.ts';

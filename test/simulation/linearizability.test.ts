@@ -1,11 +1,11 @@
 import test from 'ava';
-import { mix, Random } from '../../src/simulation/random.ts';
+import { mix, Random } from '../../src/simulation/core/random.ts';
 import {
   type RegisterAction as Action,
   checkKeys,
   type KeyOperation,
   type KeyValue,
-} from '../../src/simulation/register-history.ts';
+} from '../../src/simulation/linearizability/register-history.ts';
 
 type Timed = { readonly calledAt: number; readonly returnedAt: number | undefined };
 

@@ -1,7 +1,7 @@
 import test from 'ava';
-import type { Replica } from '../../src/consensus/replica.ts';
-import type { Term } from '../../src/consensus/types.ts';
-import { Oracle, type Witness } from '../../src/simulation/oracle.ts';
+import type { Replica } from '../../src/consensus/state/replica.ts';
+import type { Term } from '../../src/consensus/state/types.ts';
+import { Oracle, type Witness } from '../../src/simulation/checkers/invariant-checker.ts';
 import { directoryOf, nodeId, replica, threeServers } from '../consensus/fixtures.ts';
 
 const configOf = (term: number) => ({

@@ -1,11 +1,11 @@
-import type { Timed } from '../../src/simulation/linearizability.ts';
-import { mix, Random } from '../../src/simulation/random.ts';
+import { mix, Random } from '../../src/simulation/core/random.ts';
+import type { Timed } from '../../src/simulation/linearizability/checker.ts';
 import type {
   StoreOperation,
   StoreRange,
   StoreRow,
   StoreStep,
-} from '../../src/simulation/store-operations.ts';
+} from '../../src/simulation/linearizability/store-operations.ts';
 
 type Record = { value: string; revision: number; lease: number; endsAtMs?: number | undefined };
 

@@ -1,13 +1,13 @@
 import test from 'ava';
-import { judge, type Timed } from '../../src/simulation/linearizability.ts';
-import { StoreKind } from '../../src/simulation/store-kind.ts';
+import { judge, type Timed } from '../../src/simulation/linearizability/checker.ts';
+import { StoreKind } from '../../src/simulation/linearizability/store-model.ts';
 import type {
   StoreOperation,
   StoreRange,
   StoreRow,
   StoreStep,
   StoreTransaction,
-} from '../../src/simulation/store-operations.ts';
+} from '../../src/simulation/linearizability/store-operations.ts';
 import { everything, playedHistory } from './played-store.ts';
 
 type History = readonly Timed<StoreOperation>[];

@@ -1,6 +1,6 @@
 import { join } from 'node:path';
 import test from 'ava';
-import { Queue, Worker } from '../../src/jobs/index.ts';
+import { Queue, Worker } from '../../src/sdk/jobs/index.ts';
 import { commandsAt } from '../fixtures/commands-at.ts';
 import { Fleet, unitOf } from '../fixtures/fleet.ts';
 import { Owner } from '../fixtures/owner.ts';

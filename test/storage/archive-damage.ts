@@ -1,7 +1,7 @@
 import type { ArchivedBatch } from '../../src/formats/journal-batch.ts';
-import { Random } from '../../src/simulation/random.ts';
-import { DamagedFile } from '../../src/storage/frames.ts';
-import { JournalArchive } from '../../src/storage/journal-archive.ts';
+import { Random } from '../../src/simulation/core/random.ts';
+import { JournalArchive } from '../../src/storage/archive/journal-archive.ts';
+import { DamagedFile } from '../../src/storage/fs/frames.ts';
 import { damagesOf } from './bit-flips.ts';
 import { openMetadata } from './crash-points.ts';
 import { PowerLoss, SimulatedDisk } from './simulated-disk.ts';

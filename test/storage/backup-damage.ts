@@ -1,7 +1,11 @@
-import { type BackupHeader, readBackup, writeBackup } from '../../src/storage/backup-file.ts';
-import type { BackupPart } from '../../src/storage/backup-items.ts';
-import { DamagedFile } from '../../src/storage/frames.ts';
-import type { LogIndex, Term } from '../../src/words.ts';
+import type { LogIndex, Term } from '../../src/common/types.ts';
+import type { BackupPart } from '../../src/formats/backup-items.ts';
+import { DamagedFile } from '../../src/storage/fs/frames.ts';
+import {
+  type BackupHeader,
+  readBackup,
+  writeBackup,
+} from '../../src/storage/snapshot/backup-file.ts';
 import { SimulatedDisk } from './simulated-disk.ts';
 
 /*

@@ -1,18 +1,18 @@
 import { readFileSync } from 'node:fs';
 import test from 'ava';
+import type { LogIndex, Term } from '../../src/common/types.ts';
+import {
+  type BackupPart,
+  BrokenBackup,
+  itemPieceMaxBytes,
+} from '../../src/formats/backup-items.ts';
+import { DamagedFile } from '../../src/storage/fs/frames.ts';
 import {
   type BackupHeader,
   backupHeader,
   readBackup,
   writeBackup,
-} from '../../src/storage/backup-file.ts';
-import {
-  type BackupPart,
-  BrokenBackup,
-  itemPieceMaxBytes,
-} from '../../src/storage/backup-items.ts';
-import { DamagedFile } from '../../src/storage/frames.ts';
-import type { LogIndex, Term } from '../../src/words.ts';
+} from '../../src/storage/snapshot/backup-file.ts';
 import { checkBackupDamage, sampleBackup, sampleHeader, sampleParts } from './backup-damage.ts';
 import { SimulatedDisk } from './simulated-disk.ts';
 

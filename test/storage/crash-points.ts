@@ -1,9 +1,9 @@
-import type { Entry, LogIndex, Term, WallMs } from '../../src/consensus/types.ts';
-import { Random } from '../../src/simulation/random.ts';
-import type { SnapshotMark } from '../../src/storage/log-base.ts';
-import { DurableJsonAdapter, Metadata } from '../../src/storage/metadata.ts';
-import { newDocument } from '../../src/storage/metadata-document.ts';
-import { WriteAheadLog } from '../../src/storage/write-ahead-log.ts';
+import type { Entry, LogIndex, Term, WallMs } from '../../src/consensus/state/types.ts';
+import { Random } from '../../src/simulation/core/random.ts';
+import type { SnapshotMark } from '../../src/storage/log/log-base.ts';
+import { WriteAheadLog } from '../../src/storage/log/write-ahead-log.ts';
+import { DurableJsonAdapter, Metadata } from '../../src/storage/metadata/metadata.ts';
+import { newDocument } from '../../src/storage/metadata/metadata-document.ts';
 import { PowerLoss, SimulatedDisk } from './simulated-disk.ts';
 
 /** One thing that was done to the log. */

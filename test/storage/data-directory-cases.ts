@@ -10,11 +10,11 @@ import {
 } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { basename, dirname, join } from 'node:path';
-import { openDataDirectory } from '../../src/storage/data-directory.ts';
-import { lockDirectory, lockDirectoryForReading } from '../../src/storage/directory-lock.ts';
-import { type FileSystem, nodeFileSystem } from '../../src/storage/file-system.ts';
-import { installState } from '../../src/storage/install-state.ts';
-import { setAside } from '../../src/storage/set-aside.ts';
+import { lockDirectory, lockDirectoryForReading } from '../../src/storage/fs/directory-lock.ts';
+import { type FileSystem, nodeFileSystem } from '../../src/storage/fs/file-system.ts';
+import { installState } from '../../src/storage/fs/install-state.ts';
+import { setAside } from '../../src/storage/fs/quarantine.ts';
+import { openDataDirectory } from '../../src/storage/metadata/data-directory.ts';
 import type { Case } from '../fixtures/cases.ts';
 import { addForeignFiles, assertForeignFilesIntact } from '../fixtures/foreign-files.ts';
 

@@ -12,10 +12,10 @@ import {
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import test, { type ExecutionContext } from 'ava';
-import { noPosition } from '../../src/consensus/position.ts';
-import type { LogIndex, Term } from '../../src/consensus/types.ts';
-import { openDataDirectory } from '../../src/storage/data-directory.ts';
-import { nodeFileSystem } from '../../src/storage/file-system.ts';
+import { noPosition } from '../../src/consensus/state/position.ts';
+import type { LogIndex, Term } from '../../src/consensus/state/types.ts';
+import { nodeFileSystem } from '../../src/storage/fs/file-system.ts';
+import { openDataDirectory } from '../../src/storage/metadata/data-directory.ts';
 import { openServerStorage } from '../../src/storage/server-storage.ts';
 import { testUnless } from '../fixtures/prerequisites.ts';
 import { until } from '../fixtures/until.ts';

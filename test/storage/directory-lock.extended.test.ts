@@ -4,13 +4,13 @@ import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import test, { type ExecutionContext } from 'ava';
-import { lockDirectory } from '../../src/storage/directory-lock.ts';
+import { lockDirectory } from '../../src/storage/fs/directory-lock.ts';
 import { missingNamespaces, testUnless } from '../fixtures/prerequisites.ts';
 
 const container = ['unshare', '--pid', '--net', '--kill-child', '--mount-proc'];
 const lockers = {
-  server: ['../../src/storage/directory-lock.js', 'lockDirectory'],
-  agent: ['../../src/cli/agent-files.js', 'takeOver'],
+  server: ['../../src/storage/fs/directory-lock.js', 'lockDirectory'],
+  agent: ['../../src/orchestrator/daemon/state-files.js', 'takeOver'],
 } as const;
 
 function createDirectory(t: ExecutionContext): string {

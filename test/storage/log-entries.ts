@@ -1,4 +1,4 @@
-import type { Entry, LogIndex } from '../../src/consensus/types.ts';
+import type { Entry, LogIndex } from '../../src/consensus/state/types.ts';
 import type { LogStore } from '../../src/storage/log-store.ts';
 import { entry } from './crash-points.ts';
 

@@ -1,9 +1,15 @@
 import { isDeepStrictEqual } from 'node:util';
-import { nextIncarnation } from '../../src/consensus/incarnation.ts';
-import type { ClusterId, Config, DirectoryId, NodeId, Term } from '../../src/consensus/types.ts';
-import { Random } from '../../src/simulation/random.ts';
-import { DurableJsonAdapter, Metadata } from '../../src/storage/metadata.ts';
-import { newDocument } from '../../src/storage/metadata-document.ts';
+import { nextIncarnation } from '../../src/consensus/state/incarnation.ts';
+import type {
+  ClusterId,
+  Config,
+  DirectoryId,
+  NodeId,
+  Term,
+} from '../../src/consensus/state/types.ts';
+import { Random } from '../../src/simulation/core/random.ts';
+import { DurableJsonAdapter, Metadata } from '../../src/storage/metadata/metadata.ts';
+import { newDocument } from '../../src/storage/metadata/metadata-document.ts';
 import { PowerLoss, SimulatedDisk } from './simulated-disk.ts';
 
 const path = '/data/metadata.json';

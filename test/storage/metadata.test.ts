@@ -1,7 +1,7 @@
 import test from 'ava';
-import type { NodeId, Term } from '../../src/consensus/types.ts';
-import { DurableJsonAdapter, Metadata } from '../../src/storage/metadata.ts';
-import { newDocument } from '../../src/storage/metadata-document.ts';
+import type { NodeId, Term } from '../../src/consensus/state/types.ts';
+import { DurableJsonAdapter, Metadata } from '../../src/storage/metadata/metadata.ts';
+import { newDocument } from '../../src/storage/metadata/metadata-document.ts';
 import { SimulatedDisk } from './simulated-disk.ts';
 
 const path = '/data/metadata.json';

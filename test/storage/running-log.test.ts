@@ -1,6 +1,6 @@
 import test from 'ava';
-import { nodeFileSystem } from '../../src/storage/file-system.ts';
-import { Pace, paced } from '../../src/storage/pace.ts';
+import { nodeFileSystem } from '../../src/storage/fs/file-system.ts';
+import { Pace, paced } from '../../src/storage/fs/read-throttle.ts';
 import { checkRunningLog } from './running-log.ts';
 
 test('whatever is changed in a file of a running log is found, and neither removals nor an end are damage', async t => {

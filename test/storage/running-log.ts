@@ -1,7 +1,7 @@
-import type { LogIndex } from '../../src/consensus/types.ts';
-import type { LogDamage } from '../../src/storage/check-log.ts';
-import type { FileSystem } from '../../src/storage/file-system.ts';
-import type { WriteAheadLog } from '../../src/storage/write-ahead-log.ts';
+import type { LogIndex } from '../../src/consensus/state/types.ts';
+import type { FileSystem } from '../../src/storage/fs/file-system.ts';
+import type { LogDamage } from '../../src/storage/log/check-log.ts';
+import type { WriteAheadLog } from '../../src/storage/log/write-ahead-log.ts';
 import { filledDisk } from './bit-flips.ts';
 import { entry, openLog } from './crash-points.ts';
 import type { SimulatedDisk } from './simulated-disk.ts';

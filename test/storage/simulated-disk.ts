@@ -1,5 +1,5 @@
-import type { Random } from '../../src/simulation/random.ts';
-import type { FileSystem, LogFile } from '../../src/storage/file-system.ts';
+import type { Random } from '../../src/simulation/core/random.ts';
+import type { FileSystem, LogFile } from '../../src/storage/fs/file-system.ts';
 
 type Change =
   | { readonly type: 'write'; readonly offset: number; readonly bytes: Buffer }

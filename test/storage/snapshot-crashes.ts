@@ -1,11 +1,11 @@
-import { Random } from '../../src/simulation/random.ts';
+import type { ClusterId, LogIndex, Term } from '../../src/common/types.ts';
+import { Random } from '../../src/simulation/core/random.ts';
 import {
   keepFetched,
   readSnapshot,
   snapshotPaths,
   writeSnapshot,
-} from '../../src/storage/snapshot-file.ts';
-import type { ClusterId, LogIndex, Term } from '../../src/words.ts';
+} from '../../src/storage/snapshot/snapshot-file.ts';
 import { PowerLoss, SimulatedDisk } from './simulated-disk.ts';
 
 export const directory = '/data';

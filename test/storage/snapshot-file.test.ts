@@ -1,6 +1,6 @@
 import test from 'ava';
-import { DamagedFile } from '../../src/storage/frames.ts';
-import { snapshotPaths, writeSnapshot } from '../../src/storage/snapshot-file.ts';
+import { DamagedFile } from '../../src/storage/fs/frames.ts';
+import { snapshotPaths, writeSnapshot } from '../../src/storage/snapshot/snapshot-file.ts';
 import { SimulatedDisk } from './simulated-disk.ts';
 import { checkSnapshotCrashes, directory, header, newest, recordsOf } from './snapshot-crashes.ts';
 

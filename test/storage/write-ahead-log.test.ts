@@ -2,11 +2,11 @@ import { mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'n
 import { tmpdir } from 'node:os';
 import { basename, join } from 'node:path';
 import test from 'ava';
-import type { LogIndex, Term } from '../../src/consensus/types.ts';
-import { Random } from '../../src/simulation/random.ts';
-import { nodeFileSystem } from '../../src/storage/file-system.ts';
-import { firstIndexOf } from '../../src/storage/segment.ts';
-import { WriteAheadLog } from '../../src/storage/write-ahead-log.ts';
+import type { LogIndex, Term } from '../../src/consensus/state/types.ts';
+import { Random } from '../../src/simulation/core/random.ts';
+import { nodeFileSystem } from '../../src/storage/fs/file-system.ts';
+import { firstIndexOf } from '../../src/storage/log/segment.ts';
+import { WriteAheadLog } from '../../src/storage/log/write-ahead-log.ts';
 import { until } from '../fixtures/until.ts';
 import { checkBitFlips, filledDisk } from './bit-flips.ts';
 import { entry, openLog, openMetadata } from './crash-points.ts';

@@ -1,7 +1,12 @@
 import assert from 'node:assert/strict';
-import { Random } from '../../src/simulation/random.ts';
-import { FailedSync } from '../../src/storage/file-system.ts';
-import { createSegment, type Segment, writeDurably, writeMark } from '../../src/storage/segment.ts';
+import { Random } from '../../src/simulation/core/random.ts';
+import { FailedSync } from '../../src/storage/fs/file-system.ts';
+import {
+  createSegment,
+  type Segment,
+  writeDurably,
+  writeMark,
+} from '../../src/storage/log/segment.ts';
 import type { Case } from '../fixtures/cases.ts';
 import { SimulatedDisk } from './simulated-disk.ts';
 

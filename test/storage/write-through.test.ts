@@ -11,7 +11,7 @@ import {
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import test from 'ava';
-import { nodeFileSystem } from '../../src/storage/file-system.ts';
+import { nodeFileSystem } from '../../src/storage/fs/file-system.ts';
 import { writeThroughCases } from './write-through-cases.ts';
 
 for (const { title, play } of writeThroughCases)

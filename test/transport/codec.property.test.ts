@@ -1,6 +1,7 @@
 import { loadSync, type ServiceDefinition } from '@grpc/proto-loader';
 import test from 'ava';
 import fc from 'fast-check';
+import { countMax, leaseMaxMs } from '../../src/common/types.ts';
 import type {
   Entry,
   Envelope,
@@ -8,20 +9,19 @@ import type {
   MessageBody,
   PullBatch,
   Role,
-} from '../../src/consensus/types.ts';
-import { Assembly, pieceMaxBytes, wholeMaxBytes } from '../../src/transport/pieces.ts';
-import { ServerToServer } from '../../src/transport/proto-definitions.ts';
-import { readFact, writeFact } from '../../src/transport/wire-fact.ts';
-import { readEnvelope, writeEnvelope } from '../../src/transport/wire-gossip.ts';
-import { readMemberChange } from '../../src/transport/wire-members.ts';
+} from '../../src/consensus/state/types.ts';
+import { ServerToServer } from '../../src/transport/grpc/proto-definitions.ts';
+import { Assembly, pieceMaxBytes, wholeMaxBytes } from '../../src/transport/wire/chunks.ts';
+import { readFact, writeFact } from '../../src/transport/wire/fact.ts';
+import { readEnvelope, writeEnvelope } from '../../src/transport/wire/gossip.ts';
+import { readMemberChange } from '../../src/transport/wire/members.ts';
 import {
   readHeartbeatReply,
   readPullEntries,
   readPullReply,
   writeHeartbeatReply,
   writePullReply,
-} from '../../src/transport/wire-messages.ts';
-import { countMax, leaseMaxMs } from '../../src/words.ts';
+} from '../../src/transport/wire/messages.ts';
 import { at, entriesOf, fact } from '../consensus/fixtures.ts';
 import { bodies, wholeEnvelope, withEachNumber } from '../consensus/whose-message.ts';
 

@@ -2,12 +2,12 @@ import { once } from 'node:events';
 import { connect, createServer, type Socket } from 'node:net';
 import { credentials, type ServiceError, status } from '@grpc/grpc-js';
 import test, { type ExecutionContext } from 'ava';
-import type { Endpoint } from '../../src/addresses.ts';
-import { streamsMax } from '../../src/transport/channel-options.ts';
+import type { Endpoint } from '../../src/common/addresses.ts';
+import { mebibyte } from '../../src/common/types.ts';
 import type { ServerToServerHandlers } from '../../src/transport/generated/gossipraft/ServerToServer.ts';
-import { type GrpcServerOptions, startGrpcServer } from '../../src/transport/grpc-server.ts';
-import { ServerToServer } from '../../src/transport/proto-definitions.ts';
-import { mebibyte } from '../../src/words.ts';
+import { streamsMax } from '../../src/transport/grpc/channel-options.ts';
+import { type GrpcServerOptions, startGrpcServer } from '../../src/transport/grpc/grpc-server.ts';
+import { ServerToServer } from '../../src/transport/grpc/proto-definitions.ts';
 import { freePorts } from '../fixtures/free-ports.ts';
 import { until } from '../fixtures/until.ts';
 

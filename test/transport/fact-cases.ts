@@ -1,5 +1,5 @@
 import assert from 'node:assert/strict';
-import { readFact, writeFact } from '../../src/transport/wire-fact.ts';
+import { readFact, writeFact } from '../../src/transport/wire/fact.ts';
 import { at, fact } from '../consensus/fixtures.ts';
 import type { Case } from '../fixtures/cases.ts';
 

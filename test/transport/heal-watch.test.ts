@@ -1,6 +1,6 @@
 import test from 'ava';
-import { HealWatch } from '../../src/transport/heal-watch.ts';
-import type { Knock } from '../../src/transport/knock.ts';
+import type { Knock } from '../../src/transport/grpc/tcp-probe.ts';
+import { HealWatch } from '../../src/transport/peer/reconnect-probe.ts';
 import { until } from '../fixtures/until.ts';
 
 /** What happens at a silent link whose machine answers so, one time after the other. */

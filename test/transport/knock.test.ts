@@ -1,7 +1,7 @@
 import { once } from 'node:events';
 import { type AddressInfo, createServer } from 'node:net';
 import test from 'ava';
-import { knock } from '../../src/transport/knock.ts';
+import { knock } from '../../src/transport/grpc/tcp-probe.ts';
 
 test('a machine refuses where no process listens, and only there', async t => {
   const server = createServer(socket => socket.destroy()).listen(0, '127.0.0.1');

@@ -1,9 +1,9 @@
 import { Metadata, type ServerDuplexStream } from '@grpc/grpc-js';
 import test, { type ExecutionContext } from 'ava';
-import type { NodeId } from '../../src/consensus/types.ts';
-import { startGrpcServer } from '../../src/transport/grpc-server.ts';
-import { PeerLink } from '../../src/transport/peer-link.ts';
-import { ServerToServer } from '../../src/transport/proto-definitions.ts';
+import type { NodeId } from '../../src/consensus/state/types.ts';
+import { startGrpcServer } from '../../src/transport/grpc/grpc-server.ts';
+import { ServerToServer } from '../../src/transport/grpc/proto-definitions.ts';
+import { PeerLink } from '../../src/transport/peer/peer-link.ts';
 import { clusterId, nodeId } from '../consensus/fixtures.ts';
 import { freePorts } from '../fixtures/free-ports.ts';
 import { until } from '../fixtures/until.ts';

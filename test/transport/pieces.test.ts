@@ -6,7 +6,7 @@ import {
   pieceMaxBytes,
   type Room,
   wholeMaxBytes,
-} from '../../src/transport/pieces.ts';
+} from '../../src/transport/wire/chunks.ts';
 
 const roomOf = (maxBytes = wholeMaxBytes): Room => ({ usedBytes: 0, maxBytes });
 const whole = Buffer.alloc(2.5 * pieceMaxBytes).map((_, place) => place % 251);

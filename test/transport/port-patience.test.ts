@@ -1,7 +1,7 @@
 import { once } from 'node:events';
 import { type AddressInfo, connect, createServer, type Socket } from 'node:net';
 import test from 'ava';
-import { listenPatiently } from '../../src/transport/port-patience.ts';
+import { listenPatiently } from '../../src/transport/grpc/listen-retry.ts';
 
 /** An outgoing connection, and what ends it from the other side. */
 async function outgoingConnection(): Promise<{ port: number; end: () => void }> {

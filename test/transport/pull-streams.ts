@@ -1,12 +1,12 @@
-import { append } from '../../src/consensus/appending.ts';
-import type { Entry, Message, PullBatch } from '../../src/consensus/types.ts';
-import { Random } from '../../src/simulation/random.ts';
-import type { MessageStream } from '../../src/transport/counted-writer.ts';
+import { append } from '../../src/consensus/replication/append.ts';
+import type { Entry, Message, PullBatch } from '../../src/consensus/state/types.ts';
+import { Random } from '../../src/simulation/core/random.ts';
 import type { PullEntriesReply } from '../../src/transport/generated/gossipraft/PullEntriesReply.ts';
-import { Assembly, pieceMaxBytes, wholeMaxBytes } from '../../src/transport/pieces.ts';
-import { PullAnswers } from '../../src/transport/pull-answers.ts';
-import { MalformedMessage } from '../../src/transport/wire-checks.ts';
-import { readPullReply } from '../../src/transport/wire-messages.ts';
+import type { MessageStream } from '../../src/transport/grpc/counted-writer.ts';
+import { PullAnswers } from '../../src/transport/peer/pull-replies.ts';
+import { Assembly, pieceMaxBytes, wholeMaxBytes } from '../../src/transport/wire/chunks.ts';
+import { readPullReply } from '../../src/transport/wire/messages.ts';
+import { MalformedMessage } from '../../src/transport/wire/validate.ts';
 import { at, entriesOf, fact, messageOf, moment, replica } from '../consensus/fixtures.ts';
 
 /*

@@ -3,35 +3,35 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { status } from '@grpc/grpc-js';
 import test, { type ExecutionContext } from 'ava';
-import type { ClusterId, LogIndex, NodeId, Position } from '../../src/consensus/types.ts';
-import { encodeCommand } from '../../src/machines/frame/command.ts';
+import type { ClusterId, LogIndex, NodeId, Position } from '../../src/consensus/state/types.ts';
+import { journalSlot } from '../../src/machines/journal/machine.ts';
+import { type KeysState, keysSlot } from '../../src/machines/kv/state.ts';
+import { encodeCommand } from '../../src/machines/runtime/command.ts';
 import {
   applyEntry,
   createReplicatedState,
   type ReplicatedState,
-} from '../../src/machines/frame/replicated-state.ts';
-import { captureState } from '../../src/machines/frame/state-records.ts';
-import { journalSlot } from '../../src/machines/journal/journal.ts';
-import { type KeysState, keysSlot } from '../../src/machines/keys/state.ts';
-import { processTimers } from '../../src/server/real-world.ts';
-import { SnapshotFetcher } from '../../src/server/snapshot-fetcher.ts';
-import { SnapshotSource } from '../../src/server/snapshot-source.ts';
-import { nodeFileSystem } from '../../src/storage/file-system.ts';
-import { JournalArchive } from '../../src/storage/journal-archive.ts';
-import { MemoryStore } from '../../src/storage/memory-store.ts';
-import { snapshotPaths, writeSnapshot } from '../../src/storage/snapshot-file.ts';
+} from '../../src/machines/runtime/replicated-state.ts';
+import { captureState } from '../../src/machines/runtime/snapshot-records.ts';
+import { processTimers } from '../../src/server/lifecycle/environment.ts';
+import { SnapshotFetcher } from '../../src/server/snapshot/snapshot-fetcher.ts';
+import { SnapshotSource } from '../../src/server/snapshot/snapshot-source.ts';
+import { JournalArchive } from '../../src/storage/archive/journal-archive.ts';
+import { nodeFileSystem } from '../../src/storage/fs/file-system.ts';
+import { MemoryStore } from '../../src/storage/log/memory-store.ts';
+import { snapshotPaths, writeSnapshot } from '../../src/storage/snapshot/snapshot-file.ts';
 import type { ServerToServerHandlers } from '../../src/transport/generated/gossipraft/ServerToServer.ts';
-import { startGrpcServer } from '../../src/transport/grpc-server.ts';
-import { Assembly, pieceMaxBytes, wholeMaxBytes } from '../../src/transport/pieces.ts';
-import { ServerToServer } from '../../src/transport/proto-definitions.ts';
-import { present } from '../../src/transport/wire-checks.ts';
-import { readEnvelope } from '../../src/transport/wire-gossip.ts';
+import { startGrpcServer } from '../../src/transport/grpc/grpc-server.ts';
+import { ServerToServer } from '../../src/transport/grpc/proto-definitions.ts';
+import { Assembly, pieceMaxBytes, wholeMaxBytes } from '../../src/transport/wire/chunks.ts';
+import { readEnvelope } from '../../src/transport/wire/gossip.ts';
 import {
   readTransferHeader,
   readTransferRequest,
   readTransferredBatch,
   writeTransferredBatch,
-} from '../../src/transport/wire-snapshot.ts';
+} from '../../src/transport/wire/snapshot.ts';
+import { present } from '../../src/transport/wire/validate.ts';
 import { clusterId, fact, messageOf } from '../consensus/fixtures.ts';
 import { alone, only, putKey } from '../fixtures/commands.ts';
 import { freePorts } from '../fixtures/free-ports.ts';

@@ -1,7 +1,7 @@
 import { EventEmitter } from 'node:events';
-import type { Message } from '../../src/consensus/types.ts';
-import { InboundStreams } from '../../src/transport/inbound-streams.ts';
-import { writeEnvelope } from '../../src/transport/wire-gossip.ts';
+import type { Message } from '../../src/consensus/state/types.ts';
+import { InboundStreams } from '../../src/transport/peer/inbound-streams.ts';
+import { writeEnvelope } from '../../src/transport/wire/gossip.ts';
 import { type Demand, unmetOf } from '../consensus/demand.ts';
 import { clusterId, directoryOf, fact, messageOf, nodeId } from '../consensus/fixtures.ts';
 

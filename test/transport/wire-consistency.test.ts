@@ -1,6 +1,6 @@
 import test from 'ava';
 import { Consistency } from '../../src/transport/generated/gossipraft/Consistency.ts';
-import { readConsistency, writeConsistency } from '../../src/transport/wire-consistency.ts';
+import { readConsistency, writeConsistency } from '../../src/transport/wire/consistency.ts';
 
 test('every consistency of the wire is known, and travels there and back', t => {
   for (const wireName of Object.values(Consistency)) {

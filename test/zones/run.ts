@@ -1,7 +1,7 @@
 import { mkdirSync, readFileSync } from 'node:fs';
 import { cpus } from 'node:os';
 import { join } from 'node:path';
-import { StartupError } from '../../src/errors/startup-error.ts';
+import { StartupError } from '../../src/common/errors/startup-error.ts';
 import { problemApart, runApart } from '../fixtures/apart.ts';
 import { type Figures, line, objectBytes, perZone } from './plan.ts';
 

@@ -1,5 +1,5 @@
-import { ClusterError } from '../../errors/cluster-error.ts';
-import type { Answer, Operation } from '../../machines/machines.ts';
+import { ClusterError } from '../../common/errors/cluster-error.ts';
+import type { Answer, Operation } from '../../machines/runtime/registry.ts';
 
 export type AnswerTo<Op extends Operation['op']> = Extract<Answer, { readonly op: Op }>;
 

@@ -1,6 +1,6 @@
-import { Alarms } from '../alarms.ts';
-import type { MemoryCounter } from '../memory-estimate.ts';
-import { NumberedMap } from '../numbered-map.ts';
+import { Alarms } from '../../common/collections/indexed-heap.ts';
+import { NumberedMap } from '../../common/collections/radix-map.ts';
+import type { MemoryCounter } from '../contract/memory-estimate.ts';
 import {
   bytesOfJob,
   isAtRest,
@@ -10,7 +10,7 @@ import {
   numberOfId,
 } from './job.ts';
 import { jobMemoryBytes, queueBytes } from './memory.ts';
-import { QueueLines } from './queue-lines.ts';
+import { QueueLines } from './queue-index.ts';
 
 /** When a group was served last: the one with the least turn comes next. */
 export type GroupTurn = {

@@ -1,6 +1,14 @@
-import type { ByteString } from '../../codec/byte-string.ts';
-import type { ValueOf } from '../../codec/shape.ts';
-import { byteString, count, fields, list, optional, text, word } from '../../codec/shapes.ts';
+import type { ByteString } from '../../common/codec/byte-string.ts';
+import type { ValueOf } from '../../common/codec/codec.ts';
+import {
+  byteString,
+  count,
+  fields,
+  list,
+  optional,
+  text,
+  word,
+} from '../../common/codec/codecs.ts';
 
 /** The last four are for good, unless somebody wants the job tried again. In snapshots by place. */
 export const jobStates = [

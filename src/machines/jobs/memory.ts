@@ -1,4 +1,4 @@
-import { stringBytes, sumBytes } from '../memory-estimate.ts';
+import { stringBytes, sumBytes } from '../contract/memory-estimate.ts';
 import { type Attempt, bytesOfJob, type JobRecord } from './job.ts';
 
 /** Retry rules, deadlines and the name index, which `bytesOfJob` omits. */

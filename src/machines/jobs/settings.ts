@@ -1,5 +1,5 @@
-import type { ValueOf, ValuesOf } from '../../codec/shape.ts';
-import { count, fields, flag, optional } from '../../codec/shapes.ts';
+import type { ValueOf, ValuesOf } from '../../common/codec/codec.ts';
+import { count, fields, flag, optional } from '../../common/codec/codecs.ts';
 import { priorityMax, queueName, rulesGivenShape, rulesShape, span } from './job.ts';
 
 /* What people say of a queue. Every field may be left out: then it is as it was, or as usual. */

@@ -1,7 +1,7 @@
-import { mebibyte } from '../../words.ts';
-import type { Draft, Slot } from '../draft.ts';
-import { PersistentMap } from '../persistent-map.ts';
-import { Sequence } from '../sequence.ts';
+import { PersistentMap } from '../../common/collections/persistent-map.ts';
+import { Sequence } from '../../common/collections/persistent-queue.ts';
+import { mebibyte } from '../../common/types.ts';
+import type { Draft, Slot } from '../contract/draft.ts';
 import type { JobRecord, JobState } from './job.ts';
 import { JobTable } from './job-table.ts';
 import type { Configured } from './settings.ts';

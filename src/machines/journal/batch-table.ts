@@ -1,4 +1,4 @@
-import { hashOf } from '../frame/text-hash.ts';
+import { hashOf } from '../../common/codec/murmur3.ts';
 
 /** A batch of objects that were posted together: where it stands in the journal and in the log. */
 export type PostedBatch = {

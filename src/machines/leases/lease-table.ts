@@ -1,7 +1,7 @@
-import { count } from '../../codec/shapes.ts';
-import type { Draft, Slot } from '../draft.ts';
-import { Aborted } from '../draft.ts';
-import { PersistentMap } from '../persistent-map.ts';
+import { count } from '../../common/codec/codecs.ts';
+import { PersistentMap } from '../../common/collections/persistent-map.ts';
+import type { Draft, Slot } from '../contract/draft.ts';
+import { Aborted } from '../contract/draft.ts';
 
 /**
  * Something that is kept alive by whoever holds it; what hangs on it goes with it.

@@ -1,4 +1,4 @@
-import { TreeWeigher } from '../tree-weight.ts';
+import { TreeWeigher } from '../../common/collections/btree-weight.ts';
 import type { Scheduled } from './schedule.ts';
 
 /** Includes the names and a full list of recent runs, so firing never grows a schedule. */

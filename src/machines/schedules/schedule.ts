@@ -1,4 +1,4 @@
-import type { ValueOf } from '../../codec/shape.ts';
+import type { ValueOf } from '../../common/codec/codec.ts';
 import {
   byteString,
   count,
@@ -8,7 +8,7 @@ import {
   optional,
   text,
   word,
-} from '../../codec/shapes.ts';
+} from '../../common/codec/codecs.ts';
 import {
   nameMaxBytes,
   payloadMaxBytes,

@@ -1,6 +1,6 @@
-import { cutText, utf8BytesOf } from '../../codec/byte-string.ts';
-import type { Moment } from '../draft.ts';
-import type { PersistentMap } from '../persistent-map.ts';
+import { cutText, utf8BytesOf } from '../../common/codec/byte-string.ts';
+import type { PersistentMap } from '../../common/collections/persistent-map.ts';
+import type { Moment } from '../contract/draft.ts';
 import { type Instance, isKin, mayRun, messageMaxBytes } from './instance.ts';
 import { nameFor } from './instance-names.ts';
 import type { ServiceNode } from './node.ts';

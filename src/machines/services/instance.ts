@@ -1,5 +1,13 @@
-import type { ValueOf } from '../../codec/shape.ts';
-import { byteString, count, fields, list, optional, text, word } from '../../codec/shapes.ts';
+import type { ValueOf } from '../../common/codec/codec.ts';
+import {
+  byteString,
+  count,
+  fields,
+  list,
+  optional,
+  text,
+  word,
+} from '../../common/codec/codecs.ts';
 import { needsShape, nodeName, serviceName, type Unit, unitsMax } from './unit.ts';
 
 export const messageMaxBytes = 4 * 1024;

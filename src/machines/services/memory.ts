@@ -1,5 +1,5 @@
-import { stringBytes, sumBytes } from '../memory-estimate.ts';
-import { TreeWeigher } from '../tree-weight.ts';
+import { TreeWeigher } from '../../common/collections/btree-weight.ts';
+import { stringBytes, sumBytes } from '../contract/memory-estimate.ts';
 import type { Instance } from './instance.ts';
 import type { Decision, Deployment, Plan, ServicesState } from './state.ts';
 import type { Unit } from './unit.ts';

@@ -1,6 +1,6 @@
-import type { ValueOf } from '../../codec/shape.ts';
-import { count, fields, flag, list, optional, text } from '../../codec/shapes.ts';
-import { levelMax } from '../../words.ts';
+import type { ValueOf } from '../../common/codec/codec.ts';
+import { count, fields, flag, list, optional, text } from '../../common/codec/codecs.ts';
+import { levelMax } from '../../common/types.ts';
 import { needsShape, nodeName, serviceName } from './unit.ts';
 
 /** All deployments together publish so many ports. */

@@ -1,7 +1,7 @@
-import { cutText } from '../../codec/byte-string.ts';
-import type { ValueOf } from '../../codec/shape.ts';
-import { count, fields, list, optional, text } from '../../codec/shapes.ts';
-import { hashOf } from '../frame/text-hash.ts';
+import { cutText } from '../../common/codec/byte-string.ts';
+import type { ValueOf } from '../../common/codec/codec.ts';
+import { count, fields, list, optional, text } from '../../common/codec/codecs.ts';
+import { hashOf } from '../../common/codec/murmur3.ts';
 import { type Instance, isLeaving } from './instance.ts';
 import type { ServiceNode } from './node.ts';
 import { type Constraint, nodeName, type Unit } from './unit.ts';

@@ -1,8 +1,8 @@
-import type { ValueOf } from '../../codec/shape.ts';
-import { byteString, count, fields, list, optional, text } from '../../codec/shapes.ts';
-import { levelMax } from '../../words.ts';
-import type { Slot } from '../draft.ts';
-import { PersistentMap } from '../persistent-map.ts';
+import type { ValueOf } from '../../common/codec/codec.ts';
+import { byteString, count, fields, list, optional, text } from '../../common/codec/codecs.ts';
+import { PersistentMap } from '../../common/collections/persistent-map.ts';
+import { levelMax } from '../../common/types.ts';
+import type { Slot } from '../contract/draft.ts';
 import type { Instance } from './instance.ts';
 import type { ServiceNode } from './node.ts';
 import { scores, weight, weightsShape } from './placement.ts';

@@ -1,5 +1,5 @@
-import type { ValueOf } from '../../codec/shape.ts';
-import { byteString, count, fields, flag, list, text, word } from '../../codec/shapes.ts';
+import type { ValueOf } from '../../common/codec/codec.ts';
+import { byteString, count, fields, flag, list, text, word } from '../../common/codec/codecs.ts';
 
 export const nameMaxBytes = 100;
 export const serviceName = text({ min: 1, max: nameMaxBytes });

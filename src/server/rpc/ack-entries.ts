@@ -1,14 +1,14 @@
-import { encodeResult, type Result } from '../../machines/frame/result.ts';
+import type { NodeId } from '../../common/types.ts';
+import { encodeResult, type Result } from '../../machines/runtime/result.ts';
 import type { AckEntriesReply } from '../../transport/generated/gossipraft/AckEntriesReply.ts';
 import type { AckEntriesRequest__Output as AckRequest } from '../../transport/generated/gossipraft/AckEntriesRequest.ts';
 import type { Door } from '../../transport/generated/gossipraft/Door.ts';
 import type { Refused } from '../../transport/generated/gossipraft/Refused.ts';
-import type { NodeId } from '../../words.ts';
-import { AckStream } from '../ack-stream.ts';
-import { endWith } from '../last-word.ts';
-import { notLeader, refused } from '../refusals.ts';
-import type { ServerContext } from '../server-context.ts';
+import type { ServerContext } from '../core/server-context.ts';
+import { AckStream } from './ack-stream.ts';
+import { endWith } from './end-stream.ts';
 import type { Streaming } from './handlers.ts';
+import { notLeader, refused } from './rejections.ts';
 
 /** AckEntries: the results of a session's commands, as they are applied at the leader. */
 export const ackEntries =

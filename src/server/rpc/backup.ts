@@ -1,25 +1,25 @@
 import { type ServerWritableStream, status } from '@grpc/grpc-js';
-import type { LogIndex } from '../../consensus/types.ts';
+import type { LogIndex } from '../../consensus/state/types.ts';
+import { BackupCount, type BackupPart, piecesOf } from '../../formats/backup-items.ts';
 import {
   batchesFrom,
   firstKeptSeq,
   journalOf,
   UnreadableObjects,
-} from '../../host/journal-reader.ts';
-import { notApplied } from '../../host/refusal.ts';
-import { upgradeRefusal } from '../../host/upgrading.ts';
-import { captureState, keysIn } from '../../machines/frame/state-records.ts';
-import { type KeysState, keysSlot } from '../../machines/keys/state.ts';
-import { BackupCount, type BackupPart, piecesOf } from '../../storage/backup-items.ts';
+} from '../../host/core/journal-reader.ts';
+import { notApplied } from '../../host/core/rejection.ts';
+import { upgradeRefusal } from '../../host/core/upgrading.ts';
+import { type KeysState, keysSlot } from '../../machines/kv/state.ts';
+import { captureState, keysIn } from '../../machines/runtime/snapshot-records.ts';
 import type { BackupRange__Output as BackupRange } from '../../transport/generated/gossipraft/BackupRange.ts';
 import type { BackupReply } from '../../transport/generated/gossipraft/BackupReply.ts';
 import type { BackupRequest__Output as BackupRequest } from '../../transport/generated/gossipraft/BackupRequest.ts';
-import { writePiece } from '../../transport/wire-backup.ts';
-import { count, reasonOf } from '../../transport/wire-checks.ts';
-import { endWith } from '../last-word.ts';
-import { write } from '../patient-stream.ts';
-import { notLeader, refused, refusedByHost } from '../refusals.ts';
-import type { ServerContext } from '../server-context.ts';
+import { write } from '../../transport/grpc/backpressure.ts';
+import { writePiece } from '../../transport/wire/backup.ts';
+import { count, reasonOf } from '../../transport/wire/validate.ts';
+import type { ServerContext } from '../core/server-context.ts';
+import { endWith } from './end-stream.ts';
+import { notLeader, refused, refusedByHost } from './rejections.ts';
 
 type Call = ServerWritableStream<BackupRequest, BackupReply>;
 

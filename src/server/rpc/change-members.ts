@@ -1,17 +1,17 @@
-import { parseAddress } from '../../addresses.ts';
-import type { View } from '../../consensus/protocol.ts';
-import { memberOf } from '../../consensus/quorum.ts';
+import { parseAddress } from '../../common/addresses.ts';
+import type { MemberChange } from '../../common/types.ts';
+import type { View } from '../../consensus/index.ts';
+import { memberOf } from '../../consensus/state/quorum.ts';
 import type { ChangeMembersReply } from '../../transport/generated/gossipraft/ChangeMembersReply.ts';
 import type { ChangeMembersRequest__Output as ChangeMembersRequest } from '../../transport/generated/gossipraft/ChangeMembersRequest.ts';
-import { listenProblem } from '../../transport/listen-problem.ts';
-import { portReason } from '../../transport/port-patience.ts';
-import { reasonOf } from '../../transport/wire-checks.ts';
-import { readMemberChange } from '../../transport/wire-members.ts';
-import type { MemberChange } from '../../words.ts';
-import { Emptying } from '../emptying.ts';
-import { refused, refusedByCore } from '../refusals.ts';
-import type { ServerContext } from '../server-context.ts';
+import { listenProblem } from '../../transport/grpc/check-port.ts';
+import { portReason } from '../../transport/grpc/listen-retry.ts';
+import { readMemberChange } from '../../transport/wire/members.ts';
+import { reasonOf } from '../../transport/wire/validate.ts';
+import type { ServerContext } from '../core/server-context.ts';
+import { Emptying } from '../services/drain.ts';
 import type { Unary } from './handlers.ts';
+import { refused, refusedByCore } from './rejections.ts';
 
 const changesMax = 64;
 

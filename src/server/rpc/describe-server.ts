@@ -1,15 +1,15 @@
-import { idempotencyFigures } from '../../host/admission.ts';
-import { ReadGate } from '../../host/read-gate.ts';
-import { upgradeSentence } from '../../host/upgrading.ts';
-import { figuresOf, memoryFigures } from '../../machines/frame/figures.ts';
-import { version } from '../../package.ts';
+import { version } from '../../common/platform/package.ts';
+import { idempotencyFigures } from '../../host/core/admission.ts';
+import { ReadGate } from '../../host/core/read-barrier.ts';
+import { upgradeSentence } from '../../host/core/upgrading.ts';
+import { figuresOf, memoryFigures } from '../../machines/runtime/metrics.ts';
 import type { DescribeServerReply } from '../../transport/generated/gossipraft/DescribeServerReply.ts';
 import type { DescribeServerRequest__Output as DescribeServerRequest } from '../../transport/generated/gossipraft/DescribeServerRequest.ts';
 import type { Description } from '../../transport/generated/gossipraft/Description.ts';
-import { writeConfig, writeGossipEntry } from '../../transport/wire-gossip.ts';
-import { describeQueues } from '../queue-activity.ts';
-import type { ServerContext } from '../server-context.ts';
+import { writeConfig, writeGossipEntry } from '../../transport/wire/gossip.ts';
+import type { ServerContext } from '../core/server-context.ts';
 import type { Unary } from './handlers.ts';
+import { describeQueues } from './queue-activity.ts';
 
 const callersToldMax = 1000;
 /** Nobody waits longer at a time for this server to lead. */

@@ -7,7 +7,7 @@ import type {
 } from '@grpc/grpc-js';
 import { status } from '@grpc/grpc-js';
 import type { Refused } from '../../transport/generated/gossipraft/Refused.ts';
-import { endWith } from '../last-word.ts';
+import { endWith } from './end-stream.ts';
 
 /** What every request says: which cluster is meant. */
 export type Addressed = { readonly clusterId: string; readonly clusterName: string };

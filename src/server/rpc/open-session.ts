@@ -1,9 +1,15 @@
-import { encodeCommand } from '../../machines/frame/command.ts';
+import { encodeCommand } from '../../machines/runtime/command.ts';
 import type { OpenSessionReply } from '../../transport/generated/gossipraft/OpenSessionReply.ts';
 import type { OpenSessionRequest__Output as OpenSessionRequest } from '../../transport/generated/gossipraft/OpenSessionRequest.ts';
-import { notLeader, refused, refusedByCore, refusedByDisk, refusedByUpgrade } from '../refusals.ts';
-import type { ServerContext } from '../server-context.ts';
+import type { ServerContext } from '../core/server-context.ts';
 import type { Unary } from './handlers.ts';
+import {
+  notLeader,
+  refused,
+  refusedByCore,
+  refusedByDisk,
+  refusedByUpgrade,
+} from './rejections.ts';
 
 const nonceMaxLength = 64;
 

@@ -1,15 +1,25 @@
 import { Metadata, type ServerDuplexStream } from '@grpc/grpc-js';
-import { notAdmitted } from '../../host/admission.ts';
+import { notAdmitted } from '../../host/core/admission.ts';
 import type { PutEntriesReply } from '../../transport/generated/gossipraft/PutEntriesReply.ts';
 import type { PutEntriesRequest__Output as PutRequest } from '../../transport/generated/gossipraft/PutEntriesRequest.ts';
 import type { Refused } from '../../transport/generated/gossipraft/Refused.ts';
-import { Assembly, NoRoomForParts, type Room, wholeMaxBytes } from '../../transport/pieces.ts';
-import { reasonOf } from '../../transport/wire-checks.ts';
-import { readCommands } from '../../transport/wire-commands.ts';
-import { InvalidTransactions, readTransactions, type TransactCommand } from '../command-checks.ts';
-import { notLeader, refused, refusedAdmission, refusedByCore, refusedByDisk } from '../refusals.ts';
-import type { ServerContext } from '../server-context.ts';
+import { Assembly, NoRoomForParts, type Room, wholeMaxBytes } from '../../transport/wire/chunks.ts';
+import { readCommands } from '../../transport/wire/commands.ts';
+import { reasonOf } from '../../transport/wire/validate.ts';
+import type { ServerContext } from '../core/server-context.ts';
 import type { Conversation } from './handlers.ts';
+import {
+  notLeader,
+  refused,
+  refusedAdmission,
+  refusedByCore,
+  refusedByDisk,
+} from './rejections.ts';
+import {
+  InvalidTransactions,
+  readTransactions,
+  type TransactCommand,
+} from './validate-commands.ts';
 
 type Call = ServerDuplexStream<PutRequest, PutEntriesReply>;
 

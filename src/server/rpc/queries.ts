@@ -1,15 +1,15 @@
 import type { ServerDuplexStream } from '@grpc/grpc-js';
-import { CountedWriter } from '../../transport/counted-writer.ts';
+import { mebibyte } from '../../common/types.ts';
 import type { NumberedQuery__Output as NumberedQuery } from '../../transport/generated/gossipraft/NumberedQuery.ts';
 import type { NumberedReply } from '../../transport/generated/gossipraft/NumberedReply.ts';
 import type { QueriesReply } from '../../transport/generated/gossipraft/QueriesReply.ts';
 import type { QueriesRequest__Output as QueriesRequest } from '../../transport/generated/gossipraft/QueriesRequest.ts';
 import type { QueryReply } from '../../transport/generated/gossipraft/QueryReply.ts';
-import { mebibyte } from '../../words.ts';
-import { refused } from '../refusals.ts';
-import type { ServerContext } from '../server-context.ts';
+import { CountedWriter } from '../../transport/grpc/counted-writer.ts';
+import type { ServerContext } from '../core/server-context.ts';
 import type { Conversation } from './handlers.ts';
 import { findAnswer } from './query.ts';
+import { refused } from './rejections.ts';
 
 type Call = ServerDuplexStream<QueriesRequest, QueriesReply>;
 

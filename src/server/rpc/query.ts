@@ -1,14 +1,14 @@
-import { MalformedBytes } from '../../codec/byte-reader.ts';
-import type { QueryAnswer, QueryFields, QueryName } from '../../machines/machines.ts';
-import { decodeQuery, encodeAnswer, queryText } from '../../machines/query.ts';
-import { messageMaxBytes } from '../../transport/channel-options.ts';
+import { MalformedBytes } from '../../common/codec/byte-reader.ts';
+import { decodeQuery, encodeAnswer, queryText } from '../../machines/runtime/query.ts';
+import type { QueryAnswer, QueryFields, QueryName } from '../../machines/runtime/registry.ts';
 import type { QueryReply } from '../../transport/generated/gossipraft/QueryReply.ts';
 import type { QueryRequest__Output as QueryRequest } from '../../transport/generated/gossipraft/QueryRequest.ts';
-import { written } from '../../transport/wire-checks.ts';
-import { readConsistency, writeConsistency } from '../../transport/wire-consistency.ts';
-import { refused, refusedByHost } from '../refusals.ts';
-import type { ServerContext } from '../server-context.ts';
+import { messageMaxBytes } from '../../transport/grpc/channel-options.ts';
+import { readConsistency, writeConsistency } from '../../transport/wire/consistency.ts';
+import { written } from '../../transport/wire/validate.ts';
+import type { ServerContext } from '../core/server-context.ts';
 import type { Unary } from './handlers.ts';
+import { refused, refusedByHost } from './rejections.ts';
 import { reportFailure } from './request-failure.ts';
 
 type WireAnswer = NonNullable<QueryReply['answer']>;

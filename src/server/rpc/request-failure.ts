@@ -1,6 +1,6 @@
 import type { Refused } from '../../transport/generated/gossipraft/Refused.ts';
-import { refused } from '../refusals.ts';
-import type { ServerContext } from '../server-context.ts';
+import type { ServerContext } from '../core/server-context.ts';
+import { refused } from './rejections.ts';
 
 /**
  * Logs an unexpected error of one request and returns the refusal for its client. Clients retry at

@@ -1,17 +1,17 @@
 import type { ServerUnaryCall, ServiceDefinition, sendUnaryData } from '@grpc/grpc-js';
-import { bytesOf, endOfKey, utf8BytesOf } from '../../codec/byte-string.ts';
-import { parseQuotaError } from '../../errors/quota-error.ts';
-import { OwnSession } from '../../host/own-session.ts';
-import { keyMaxBytes } from '../../machines/keys/item.ts';
-import { keyRange } from '../../machines/keys/key-range.ts';
-import { isReserved } from '../../machines/keys/reserved.ts';
-import { only } from '../../machines/transaction.ts';
+import { bytesOf, endOfKey, utf8BytesOf } from '../../common/codec/byte-string.ts';
+import { parseQuotaError } from '../../common/errors/quota-error.ts';
+import { OwnSession } from '../../host/core/internal-session.ts';
+import { keyMaxBytes } from '../../machines/kv/item.ts';
+import { keyRange } from '../../machines/kv/key-range.ts';
+import { isReserved } from '../../machines/kv/reserved.ts';
+import { only } from '../../machines/runtime/transaction.ts';
 import type { ServeClientArgs__Output as Args } from '../../transport/generated/raft/ServeClientArgs.ts';
 import type { ServeClientReply as Reply } from '../../transport/generated/raft/ServeClientReply.ts';
-import type { GrpcService } from '../../transport/grpc-server.ts';
-import { Raft } from '../../transport/proto-definitions.ts';
-import { refusedByDisk, refusedByUpgrade } from '../refusals.ts';
-import type { ServerContext } from '../server-context.ts';
+import type { GrpcService } from '../../transport/grpc/grpc-server.ts';
+import { Raft } from '../../transport/grpc/proto-definitions.ts';
+import type { ServerContext } from '../core/server-context.ts';
+import { refusedByDisk, refusedByUpgrade } from './rejections.ts';
 
 type StudentReply = { readonly data: string; readonly isDone: boolean };
 

@@ -1,9 +1,9 @@
-import type { NodeId } from '../../consensus/types.ts';
+import type { NodeId } from '../../consensus/state/types.ts';
 import type { TransferLeadershipReply } from '../../transport/generated/gossipraft/TransferLeadershipReply.ts';
 import type { TransferLeadershipRequest__Output as TransferRequest } from '../../transport/generated/gossipraft/TransferLeadershipRequest.ts';
-import { notLeader, refusedByCore } from '../refusals.ts';
-import type { ServerContext } from '../server-context.ts';
+import type { ServerContext } from '../core/server-context.ts';
 import type { Unary } from './handlers.ts';
+import { notLeader, refusedByCore } from './rejections.ts';
 
 /** TransferLeadership: to a voter, or to the best one. */
 export const transferLeadership =

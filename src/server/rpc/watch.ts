@@ -1,16 +1,16 @@
 import type { ServerWritableStream } from '@grpc/grpc-js';
-import { MalformedBytes } from '../../codec/byte-reader.ts';
-import { MachineWatch, type Watcher } from '../../host/machine-watch.ts';
-import { upgradeRefusal } from '../../host/upgrading.ts';
-import type { WatchChange, WatchFilter, WatchName } from '../../machines/machines.ts';
-import { decodeFilter, encodeChange } from '../../machines/query.ts';
-import { CountedWriter } from '../../transport/counted-writer.ts';
+import { MalformedBytes } from '../../common/codec/byte-reader.ts';
+import { MachineWatch, type Watcher } from '../../host/core/machine-watch.ts';
+import { upgradeRefusal } from '../../host/core/upgrading.ts';
+import { decodeFilter, encodeChange } from '../../machines/runtime/query.ts';
+import type { WatchChange, WatchFilter, WatchName } from '../../machines/runtime/registry.ts';
 import type { Refused } from '../../transport/generated/gossipraft/Refused.ts';
 import type { WatchReply } from '../../transport/generated/gossipraft/WatchReply.ts';
 import type { WatchRequest__Output as WatchRequest } from '../../transport/generated/gossipraft/WatchRequest.ts';
-import { endWith } from '../last-word.ts';
-import { refused, refusedByHost } from '../refusals.ts';
-import type { ServerContext } from '../server-context.ts';
+import { CountedWriter } from '../../transport/grpc/counted-writer.ts';
+import type { ServerContext } from '../core/server-context.ts';
+import { endWith } from './end-stream.ts';
+import { refused, refusedByHost } from './rejections.ts';
 import { reportFailure } from './request-failure.ts';
 
 type Call = ServerWritableStream<WatchRequest, WatchReply>;

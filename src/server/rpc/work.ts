@@ -1,17 +1,17 @@
 import type { ServerDuplexStream } from '@grpc/grpc-js';
-import { MalformedBytes } from '../../codec/byte-reader.ts';
-import { decode } from '../../codec/shape.ts';
-import type { Desk } from '../../host/job-dispatcher.ts';
-import { takerShape } from '../../machines/jobs/working.ts';
-import { answerQuery, encodeAnswer } from '../../machines/query.ts';
-import { CountedWriter } from '../../transport/counted-writer.ts';
+import { MalformedBytes } from '../../common/codec/byte-reader.ts';
+import { decode } from '../../common/codec/codec.ts';
+import { mebibyte } from '../../common/types.ts';
+import type { Desk } from '../../host/jobs/dispatcher.ts';
+import { takerShape } from '../../machines/jobs/worker-operations.ts';
+import { answerQuery, encodeAnswer } from '../../machines/runtime/query.ts';
 import type { Refused } from '../../transport/generated/gossipraft/Refused.ts';
 import type { WorkReply } from '../../transport/generated/gossipraft/WorkReply.ts';
 import type { WorkRequest__Output as WorkRequest } from '../../transport/generated/gossipraft/WorkRequest.ts';
-import { mebibyte } from '../../words.ts';
-import { notLeader, refused } from '../refusals.ts';
-import type { ServerContext } from '../server-context.ts';
+import { CountedWriter } from '../../transport/grpc/counted-writer.ts';
+import type { ServerContext } from '../core/server-context.ts';
 import type { Conversation } from './handlers.ts';
+import { notLeader, refused } from './rejections.ts';
 
 type Call = ServerDuplexStream<WorkRequest, WorkReply>;
 

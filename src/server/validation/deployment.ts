@@ -1,9 +1,9 @@
-import { type ServiceWork, unitWorkShape } from '../../agent/unit-work.ts';
-import { textOf } from '../../codec/byte-string.ts';
-import { composeName } from '../../compose/names.ts';
-import type { QueryFields } from '../../machines/machines.ts';
+import { textOf } from '../../common/codec/byte-string.ts';
+import type { QueryFields } from '../../machines/runtime/registry.ts';
 import { addressesMax } from '../../machines/services/instance.ts';
 import type { Unit } from '../../machines/services/unit.ts';
+import { composeName } from '../../orchestrator/compose/names.ts';
+import { type ServiceWork, unitWorkShape } from '../../orchestrator/spec/unit-spec.ts';
 import { invalidValue, type Violation, validateEach, validateJson } from './fields.ts';
 import { validateRuntime } from './service.ts';
 

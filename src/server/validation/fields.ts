@@ -1,5 +1,5 @@
-import { type ByteString, bytesOf } from '../../codec/byte-string.ts';
-import { scanJson } from '../../codec/scan-json.ts';
+import { type ByteString, bytesOf } from '../../common/codec/byte-string.ts';
+import { scanJson } from '../../common/codec/scan-json.ts';
 
 /** A message that starts with the path of the invalid field; undefined if the input is valid. */
 export type Violation = string | undefined;

@@ -1,4 +1,4 @@
-import { isTimezone, peoplesCalendar } from '../../calendar.ts';
+import { isTimezone, peoplesCalendar } from '../../common/platform/calendar.ts';
 import {
   dateMaxMs,
   everyMinMs,
@@ -6,16 +6,16 @@ import {
   keepMax,
   problemOfName,
   problemOfText,
-} from '../../machines/input-rules.ts';
-import type { NewJob } from '../../machines/jobs/adding.ts';
+} from '../../machines/contract/input-rules.ts';
+import type { NewJob } from '../../machines/jobs/add.ts';
 import {
   nameMaxBytes,
   numberOfId,
   ownIdMaxBytes,
   type RulesGiven,
 } from '../../machines/jobs/job.ts';
-import type { TakerWanting } from '../../machines/jobs/working.ts';
-import type { Operation } from '../../machines/machines.ts';
+import type { TakerWanting } from '../../machines/jobs/worker-operations.ts';
+import type { Operation } from '../../machines/runtime/registry.ts';
 import type { Recurrence } from '../../machines/schedules/schedule.ts';
 import { invalidValue, type Violation, validateJson } from './fields.ts';
 

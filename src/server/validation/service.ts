@@ -1,7 +1,7 @@
 import { constants } from 'node:os';
-import type { ServiceWork } from '../../agent/unit-work.ts';
-import { decidingNames } from '../../compose/processes.ts';
-import { absolutePath, holdsEngine } from '../../compose/volumes.ts';
+import { decidingNames } from '../../orchestrator/compose/processes.ts';
+import { absolutePath, holdsEngine } from '../../orchestrator/compose/volumes.ts';
+import type { ServiceWork } from '../../orchestrator/spec/unit-spec.ts';
 import { invalidValue, type Violation, validateEach } from './fields.ts';
 
 /** Applies the rules for a service in a Compose file to the form that its driver receives. */

@@ -1,12 +1,12 @@
-import { scanJson } from '../../codec/scan-json.ts';
+import { scanJson } from '../../common/codec/scan-json.ts';
 import {
   isContentType,
   jsonDepthMax,
   lockNameMaxLength,
   typeMaxLength,
-} from '../../machines/input-rules.ts';
-import type { Operation } from '../../machines/machines.ts';
-import type { Transaction } from '../../machines/transaction.ts';
+} from '../../machines/contract/input-rules.ts';
+import type { Operation } from '../../machines/runtime/registry.ts';
+import type { Transaction } from '../../machines/runtime/transaction.ts';
 import { validateDeployment } from './deployment.ts';
 import { invalidJson, invalidValue, type Violation, validateEach, validateJson } from './fields.ts';
 import {

@@ -6,7 +6,7 @@ import {
   usualRules,
 } from '../../machines/jobs/job.ts';
 import type { Configured, QueueSettings } from '../../machines/jobs/settings.ts';
-import type { Operation } from '../../machines/machines.ts';
+import type { Operation } from '../../machines/runtime/registry.ts';
 import {
   childrenOf,
   dropJob,
@@ -26,7 +26,7 @@ import {
   turn,
   waits,
 } from './jobs-data.ts';
-import { anyJob, anyOperation } from './jobs-draws.ts';
+import { anyJob, anyOperation } from './jobs-generators.ts';
 import { jobsQueries } from './jobs-reads.ts';
 import type { MachineModel } from './model.ts';
 import { ModelAborted, type ModelDraft, withKey } from './model-draft.ts';

@@ -1,4 +1,4 @@
-import { splitJsonArray } from '../../codec/split-json-array.ts';
+import { splitJsonArray } from '../../common/codec/split-json-array.ts';
 import type { MachineModel } from './model.ts';
 import type { ModelDraft } from './model-draft.ts';
 

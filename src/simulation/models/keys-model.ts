@@ -1,6 +1,6 @@
-import { utf8BytesOf } from '../../codec/byte-string.ts';
-import type { Condition, Operation } from '../../machines/machines.ts';
-import type { Random } from '../random.ts';
+import { utf8BytesOf } from '../../common/codec/byte-string.ts';
+import type { Condition, Operation } from '../../machines/runtime/registry.ts';
+import type { Random } from '../core/random.ts';
 import {
   type Bounds,
   itemOf,

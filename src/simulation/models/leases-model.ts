@@ -1,5 +1,5 @@
 import { keepAliveMarginMs } from '../../machines/leases/lease-table.ts';
-import type { Random } from '../random.ts';
+import type { Random } from '../core/random.ts';
 import type { Known, MachineModel } from './model.ts';
 import { ModelAborted, type ModelDraft, withKey } from './model-draft.ts';
 

@@ -1,5 +1,5 @@
-import { cutText } from '../../codec/byte-string.ts';
-import { reasonMaxBytes } from '../../machines/draft.ts';
+import { cutText } from '../../common/codec/byte-string.ts';
+import { reasonMaxBytes } from '../../machines/contract/draft.ts';
 
 /** A transaction of the models has no effect, for this reason. */
 export class ModelAborted extends Error {

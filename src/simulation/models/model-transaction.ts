@@ -1,5 +1,5 @@
-import type { Condition, Operation } from '../../machines/machines.ts';
-import type { Transaction, TransactionResult } from '../../machines/transaction.ts';
+import type { Condition, Operation } from '../../machines/runtime/registry.ts';
+import type { Transaction, TransactionResult } from '../../machines/runtime/transaction.ts';
 import { ModelAborted, ModelDraft, type ModelMoment, type ModelStates } from './model-draft.ts';
 import { models } from './models.ts';
 

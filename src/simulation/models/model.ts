@@ -1,5 +1,5 @@
-import type { Answer, Condition, Operation } from '../../machines/machines.ts';
-import type { Random } from '../random.ts';
+import type { Answer, Condition, Operation } from '../../machines/runtime/registry.ts';
+import type { Random } from '../core/random.ts';
 import type { ModelDraft } from './model-draft.ts';
 
 /** What a client knows when it draws what to do: more than a real one could, and not all true. */

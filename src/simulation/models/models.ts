@@ -1,4 +1,4 @@
-import type { MachineName } from '../../machines/machines.ts';
+import type { MachineName } from '../../machines/runtime/registry.ts';
 import * as list from './list.ts';
 import type { AnyModel, MachineModel } from './model.ts';
 

@@ -1,4 +1,4 @@
-import { utf8BytesOf } from '../../codec/byte-string.ts';
+import { utf8BytesOf } from '../../common/codec/byte-string.ts';
 import type { Scheduled } from '../../machines/schedules/schedule.ts';
 import { canonical } from './canonical.ts';
 import { isOver, jobsDataOf } from './jobs-data.ts';

@@ -1,5 +1,5 @@
 import { isGoing, isNowhere, type ServicesNow } from './services-data.ts';
-import { supersede } from './services-life.ts';
+import { supersede } from './services-lifecycle.ts';
 
 const never = Number.NEGATIVE_INFINITY;
 

@@ -1,4 +1,4 @@
-import { utf8BytesOf } from '../../codec/byte-string.ts';
+import { utf8BytesOf } from '../../common/codec/byte-string.ts';
 import type { Instance } from '../../machines/services/instance.ts';
 import { nameFor } from '../../machines/services/instance-names.ts';
 import type { ServiceNode } from '../../machines/services/node.ts';

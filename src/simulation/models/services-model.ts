@@ -1,5 +1,5 @@
-import { encode } from '../../codec/shape.ts';
-import type { Operation } from '../../machines/machines.ts';
+import { encode } from '../../common/codec/codec.ts';
+import type { Operation } from '../../machines/runtime/registry.ts';
 import { newNode, type ServiceNode } from '../../machines/services/node.ts';
 import { even, type Plan, usualPolicy } from '../../machines/services/state.ts';
 import { type Unit, unitShape } from '../../machines/services/unit.ts';
@@ -7,7 +7,7 @@ import type { MachineModel } from './model.ts';
 import type { ModelDraft } from './model-draft.ts';
 import { evenOut } from './services-balance.ts';
 import { isGoing, isNowhere, type ServicesData, ServicesNow } from './services-data.ts';
-import { anyServiceOperation, nodeNames } from './services-draws.ts';
+import { anyServiceOperation, nodeNames } from './services-generators.ts';
 import {
   ails,
   comesDue,
@@ -17,7 +17,7 @@ import {
   supersede,
   thrives,
   tidyUp,
-} from './services-life.ts';
+} from './services-lifecycle.ts';
 
 type Op<Name extends Operation['op']> = Extract<Operation, { readonly op: Name }>;
 

@@ -1,9 +1,9 @@
 import { readFileSync } from 'node:fs';
 import test from 'ava';
 import type * as App from '../../../src/gateway/app.ts';
-import type { GatewayContext } from '../../../src/gateway/context.ts';
-import type * as Queries from '../../../src/machines/query.ts';
-import type { Transaction } from '../../../src/machines/transaction.ts';
+import type { GatewayContext } from '../../../src/gateway/http/context.ts';
+import type * as Queries from '../../../src/machines/runtime/query.ts';
+import type { Transaction } from '../../../src/machines/runtime/transaction.ts';
 import type * as RunSeed from '../../../src/simulation/run-seed.ts';
 import { askApp } from '../../fixtures/without-socket.ts';
 import { openTurnstile } from '../../gateway/jobs-app.ts';
@@ -122,7 +122,7 @@ type Named = { readonly name: string };
 
 test('its routes answer, without a socket', async t => {
   const log = await openLog();
-  const { answerQuery } = await house.load<typeof Queries>('src/machines/query.js');
+  const { answerQuery } = await house.load<typeof Queries>('src/machines/runtime/query.js');
   const { createApp } = await house.load<typeof App>('src/gateway/app.js');
   const seen = { server: 'n0', term: 1, appliedIndex: 1, consistency: 'lease' };
   const client = {

@@ -1,6 +1,6 @@
 import test from 'ava';
 import fc from 'fast-check';
-import { Aborted, type Draft } from '../../../src/machines/draft.ts';
+import { Aborted, type Draft } from '../../../src/machines/contract/draft.ts';
 import { blindView, Stage } from '../stage.ts';
 import { type Counter, type CountersState, CounterTable, counters } from './counters.ts';
 

@@ -1,6 +1,6 @@
-import { count, fields, integer, optional, text } from '../../../src/codec/shapes.ts';
-import { quoted } from '../../../src/events/quoted-words.ts';
-import type { Draft, Slot } from '../../../src/machines/draft.ts';
+import { count, fields, integer, optional, text } from '../../../src/common/codec/codecs.ts';
+import { quoted } from '../../../src/common/tokenize.ts';
+import type { Draft, Slot } from '../../../src/machines/contract/draft.ts';
 import {
   condition,
   kept,
@@ -8,7 +8,7 @@ import {
   noLeases,
   operation,
   query,
-} from '../../../src/machines/machine.ts';
+} from '../../../src/machines/contract/machine.ts';
 
 /** A counter as it is kept: never changed, but replaced. */
 export type Counter = {

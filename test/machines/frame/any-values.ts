@@ -1,15 +1,15 @@
-import type { FieldShapes, Shape } from '../../../src/codec/shape.ts';
-import { fields } from '../../../src/codec/shapes.ts';
-import type { Command } from '../../../src/machines/frame/command.ts';
-import type { Result } from '../../../src/machines/frame/result.ts';
-import type { Machine, PartRule } from '../../../src/machines/machine.ts';
+import type { FieldShapes, Shape } from '../../../src/common/codec/codec.ts';
+import { fields } from '../../../src/common/codec/codecs.ts';
+import type { Machine, PartRule } from '../../../src/machines/contract/machine.ts';
+import type { Command } from '../../../src/machines/runtime/command.ts';
 import {
   type Answer,
   type Condition,
   machines,
   type Operation,
-} from '../../../src/machines/machines.ts';
-import type { TransactionResult } from '../../../src/machines/transaction.ts';
+} from '../../../src/machines/runtime/registry.ts';
+import type { Result } from '../../../src/machines/runtime/result.ts';
+import type { TransactionResult } from '../../../src/machines/runtime/transaction.ts';
 import { valueBySeed } from '../../codec/chance-reader.ts';
 
 /** What one machine declares under a name. */

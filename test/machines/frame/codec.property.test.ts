@@ -1,7 +1,7 @@
 import test from 'ava';
 import fc from 'fast-check';
-import { MalformedBytes } from '../../../src/codec/byte-reader.ts';
-import type { Shape } from '../../../src/codec/shape.ts';
+import { MalformedBytes } from '../../../src/common/codec/byte-reader.ts';
+import type { Shape } from '../../../src/common/codec/codec.ts';
 import {
   type Command,
   decodeCommand,
@@ -9,9 +9,9 @@ import {
   encodeRequest,
   encodeTransact,
   itemsMax,
-} from '../../../src/machines/frame/command.ts';
-import { decodeResult, encodeResult, resultShape } from '../../../src/machines/frame/result.ts';
-import { operationsMax } from '../../../src/machines/transaction.ts';
+} from '../../../src/machines/runtime/command.ts';
+import { decodeResult, encodeResult, resultShape } from '../../../src/machines/runtime/result.ts';
+import { operationsMax } from '../../../src/machines/runtime/transaction.ts';
 import { wrongOfBytes, wrongOfValue } from '../../codec/shape-check.ts';
 import {
   answers,

@@ -1,11 +1,14 @@
 import test from 'ava';
 import fc from 'fast-check';
-import { byteStringOf, utf8BytesOf } from '../../../src/codec/byte-string.ts';
-import { quoted } from '../../../src/events/quoted-words.ts';
-import { restoredCommand, UnreadableLine } from '../../../src/machines/frame/command-lines.ts';
-import { commandTexts, transactionText } from '../../../src/machines/frame/command-text.ts';
-import type { Operation } from '../../../src/machines/machines.ts';
-import type { Transaction } from '../../../src/machines/transaction.ts';
+import { byteStringOf, utf8BytesOf } from '../../../src/common/codec/byte-string.ts';
+import { quoted } from '../../../src/common/tokenize.ts';
+import { commandTexts, transactionText } from '../../../src/machines/runtime/command-text.ts';
+import {
+  restoredCommand,
+  UnreadableLine,
+} from '../../../src/machines/runtime/parse-command-text.ts';
+import type { Operation } from '../../../src/machines/runtime/registry.ts';
+import type { Transaction } from '../../../src/machines/runtime/transaction.ts';
 import { putKey } from '../../fixtures/commands.ts';
 import { acquire, append } from './log-on.ts';
 

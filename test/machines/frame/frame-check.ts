@@ -1,20 +1,20 @@
 import { isDeepStrictEqual } from 'node:util';
 import fc from 'fast-check';
-import { encode } from '../../../src/codec/shape.ts';
-import { type Command, encodeCommand } from '../../../src/machines/frame/command.ts';
-import { floorBeyond, raisedState } from '../../../src/machines/frame/raised-state.ts';
+import { encode } from '../../../src/common/codec/codec.ts';
+import type { JournalState } from '../../../src/machines/journal/machine.ts';
+import { type Command, encodeCommand } from '../../../src/machines/runtime/command.ts';
+import { bytesPerUse } from '../../../src/machines/runtime/idempotency-table.ts';
+import type { Operation } from '../../../src/machines/runtime/registry.ts';
 import {
   type AppliedItem,
   applyEntry,
   createReplicatedState,
   type ReplicatedState,
   stateLimits,
-} from '../../../src/machines/frame/replicated-state.ts';
-import { type Result, transactionResultShape } from '../../../src/machines/frame/result.ts';
-import { captureState, StateBuilder } from '../../../src/machines/frame/state-records.ts';
-import { bytesPerUse } from '../../../src/machines/frame/use-table.ts';
-import type { JournalState } from '../../../src/machines/journal/journal.ts';
-import type { Operation } from '../../../src/machines/machines.ts';
+} from '../../../src/machines/runtime/replicated-state.ts';
+import { floorBeyond, raisedState } from '../../../src/machines/runtime/restored-state.ts';
+import { type Result, transactionResultShape } from '../../../src/machines/runtime/result.ts';
+import { captureState, StateBuilder } from '../../../src/machines/runtime/snapshot-records.ts';
 import { addTo } from '../../fixtures/commands.ts';
 import { append } from './log-on.ts';
 import { NaiveFrame } from './naive-frame.ts';

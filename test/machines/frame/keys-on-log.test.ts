@@ -1,6 +1,6 @@
 import test from 'ava';
-import { byteStringOf, endOfKey, utf8BytesOf } from '../../../src/codec/byte-string.ts';
-import type { Condition } from '../../../src/machines/machines.ts';
+import { byteStringOf, endOfKey, utf8BytesOf } from '../../../src/common/codec/byte-string.ts';
+import type { Condition } from '../../../src/machines/runtime/registry.ts';
 import { addTo, putKey } from '../../fixtures/commands.ts';
 import { acquire, LogOn } from './log-on.ts';
 

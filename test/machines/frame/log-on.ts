@@ -1,21 +1,21 @@
-import { utf8BytesOf } from '../../../src/codec/byte-string.ts';
+import { utf8BytesOf } from '../../../src/common/codec/byte-string.ts';
+import type { JournalState } from '../../../src/machines/journal/machine.ts';
+import type { KeysState } from '../../../src/machines/kv/state.ts';
 import {
   type Command,
   encodeCommand,
   type Idempotency,
-} from '../../../src/machines/frame/command.ts';
+} from '../../../src/machines/runtime/command.ts';
+import type { Answer, Operation } from '../../../src/machines/runtime/registry.ts';
 import {
   type AppliedItem,
   applyEntry,
   createReplicatedState,
   type ReplicatedState,
-} from '../../../src/machines/frame/replicated-state.ts';
-import type { Result } from '../../../src/machines/frame/result.ts';
-import { captureState, StateBuilder } from '../../../src/machines/frame/state-records.ts';
-import type { JournalState } from '../../../src/machines/journal/journal.ts';
-import type { KeysState } from '../../../src/machines/keys/state.ts';
-import type { Answer, Operation } from '../../../src/machines/machines.ts';
-import type { Transaction } from '../../../src/machines/transaction.ts';
+} from '../../../src/machines/runtime/replicated-state.ts';
+import type { Result } from '../../../src/machines/runtime/result.ts';
+import { captureState, StateBuilder } from '../../../src/machines/runtime/snapshot-records.ts';
+import type { Transaction } from '../../../src/machines/runtime/transaction.ts';
 
 export type Item = {
   readonly sequence: number;

@@ -1,6 +1,9 @@
 import test from 'ava';
-import { encodeCommand } from '../../../src/machines/frame/command.ts';
-import { applyEntry, createReplicatedState } from '../../../src/machines/frame/replicated-state.ts';
+import { encodeCommand } from '../../../src/machines/runtime/command.ts';
+import {
+  applyEntry,
+  createReplicatedState,
+} from '../../../src/machines/runtime/replicated-state.ts';
 import { happen, makeLeader, ofType, replica } from '../../consensus/fixtures.ts';
 import { checkLogTime } from './log-time.ts';
 

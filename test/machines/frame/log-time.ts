@@ -1,7 +1,10 @@
 import fc from 'fast-check';
-import type { Entry, WallMs } from '../../../src/consensus/types.ts';
-import { encodeCommand } from '../../../src/machines/frame/command.ts';
-import { applyEntry, createReplicatedState } from '../../../src/machines/frame/replicated-state.ts';
+import type { Entry, WallMs } from '../../../src/consensus/state/types.ts';
+import { encodeCommand } from '../../../src/machines/runtime/command.ts';
+import {
+  applyEntry,
+  createReplicatedState,
+} from '../../../src/machines/runtime/replicated-state.ts';
 import { happen, makeLeader, ofType, replica } from '../../consensus/fixtures.ts';
 
 /*

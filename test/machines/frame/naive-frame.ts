@@ -1,5 +1,5 @@
-import type { CommandItem } from '../../../src/machines/frame/command.ts';
-import type { Operation } from '../../../src/machines/machines.ts';
+import type { CommandItem } from '../../../src/machines/runtime/command.ts';
+import type { Operation } from '../../../src/machines/runtime/registry.ts';
 
 /*
  * The frame as a reader of the docs would write it: sessions, idempotency keys and transactions in

@@ -1,8 +1,8 @@
 import test from 'ava';
-import { floorBeyond, raisedState } from '../../../src/machines/frame/raised-state.ts';
-import { QueryRefused } from '../../../src/machines/machine.ts';
-import type { Answer } from '../../../src/machines/machines.ts';
-import { changesAfter, placeOf } from '../../../src/machines/query.ts';
+import { QueryRefused } from '../../../src/machines/contract/machine.ts';
+import { changesAfter, placeOf } from '../../../src/machines/runtime/query.ts';
+import type { Answer } from '../../../src/machines/runtime/registry.ts';
+import { floorBeyond, raisedState } from '../../../src/machines/runtime/restored-state.ts';
 import { addTo, putKey } from '../../fixtures/commands.ts';
 import { acquire, LogOn, recordsOf, restored } from './log-on.ts';
 

@@ -1,16 +1,16 @@
 import test from 'ava';
-import { utf8BytesOf } from '../../../src/codec/byte-string.ts';
-import { encodeCommand } from '../../../src/machines/frame/command.ts';
+import { utf8BytesOf } from '../../../src/common/codec/byte-string.ts';
+import { encodeCommand } from '../../../src/machines/runtime/command.ts';
+import { bytesPerUse } from '../../../src/machines/runtime/idempotency-table.ts';
 import {
   applyEntry,
   createReplicatedState,
   nextDueMs,
   stateLimits,
   UnreadableEntry,
-} from '../../../src/machines/frame/replicated-state.ts';
-import type { Result } from '../../../src/machines/frame/result.ts';
-import { bytesPerUse } from '../../../src/machines/frame/use-table.ts';
-import { knownLevel } from '../../../src/machines/transaction.ts';
+} from '../../../src/machines/runtime/replicated-state.ts';
+import type { Result } from '../../../src/machines/runtime/result.ts';
+import { knownLevel } from '../../../src/machines/runtime/transaction.ts';
 import { addTo, putKey } from '../../fixtures/commands.ts';
 import { acquire, append, LogOn, textOf } from './log-on.ts';
 

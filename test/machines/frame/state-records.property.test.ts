@@ -1,21 +1,25 @@
 import test from 'ava';
 import fc from 'fast-check';
-import { MalformedBytes } from '../../../src/codec/byte-reader.ts';
-import { utf8BytesOf } from '../../../src/codec/byte-string.ts';
-import { UnknownKind } from '../../../src/codec/shapes.ts';
-import { type Command, encodeCommand } from '../../../src/machines/frame/command.ts';
+import { MalformedBytes } from '../../../src/common/codec/byte-reader.ts';
+import { utf8BytesOf } from '../../../src/common/codec/byte-string.ts';
+import { UnknownKind } from '../../../src/common/codec/codecs.ts';
+import { type Command, encodeCommand } from '../../../src/machines/runtime/command.ts';
+import { bytesPerUse } from '../../../src/machines/runtime/idempotency-table.ts';
+import { machines, type Operation } from '../../../src/machines/runtime/registry.ts';
 import {
   applyEntry,
   createReplicatedState,
   nextDueMs,
   type ReplicatedState,
   stateLimits,
-} from '../../../src/machines/frame/replicated-state.ts';
-import { encodeResult } from '../../../src/machines/frame/result.ts';
-import { captureState, keysIn, StateBuilder } from '../../../src/machines/frame/state-records.ts';
-import { bytesPerUse } from '../../../src/machines/frame/use-table.ts';
-import { machines, type Operation } from '../../../src/machines/machines.ts';
-import { knownLevel } from '../../../src/machines/transaction.ts';
+} from '../../../src/machines/runtime/replicated-state.ts';
+import { encodeResult } from '../../../src/machines/runtime/result.ts';
+import {
+  captureState,
+  keysIn,
+  StateBuilder,
+} from '../../../src/machines/runtime/snapshot-records.ts';
+import { knownLevel } from '../../../src/machines/runtime/transaction.ts';
 import { addTo, putKey } from '../../fixtures/commands.ts';
 import { acquire, append, LogOn, recordsOf, restored, textOf } from './log-on.ts';
 

@@ -1,10 +1,10 @@
-import { encodeCommand } from '../../../src/machines/frame/command.ts';
+import { encodeCommand } from '../../../src/machines/runtime/command.ts';
 import {
   applyEntry,
   createReplicatedState,
   UnreadableEntry,
-} from '../../../src/machines/frame/replicated-state.ts';
-import { knownLevel } from '../../../src/machines/transaction.ts';
+} from '../../../src/machines/runtime/replicated-state.ts';
+import { knownLevel } from '../../../src/machines/runtime/transaction.ts';
 
 const strange = [
   Buffer.from([255, 255, 255]),

@@ -1,5 +1,5 @@
 import fc from 'fast-check';
-import { UseTable } from '../../../src/machines/frame/use-table.ts';
+import { UseTable } from '../../../src/machines/runtime/idempotency-table.ts';
 
 type Use = {
   readonly fingerprint: string;

@@ -1,6 +1,6 @@
 import test from 'ava';
-import { hashOf } from '../../../src/machines/frame/text-hash.ts';
-import { bytesPerUse, UseTable } from '../../../src/machines/frame/use-table.ts';
+import { hashOf } from '../../../src/common/codec/murmur3.ts';
+import { bytesPerUse, UseTable } from '../../../src/machines/runtime/idempotency-table.ts';
 import { checkUseTable } from './use-table-check.ts';
 
 test('what was added is found until it is dropped, the oldest first, also through captures', t => {

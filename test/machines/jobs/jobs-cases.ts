@@ -1,8 +1,8 @@
 import assert from 'node:assert/strict';
-import type { Draft } from '../../../src/machines/draft.ts';
+import type { Draft } from '../../../src/machines/contract/draft.ts';
 import type { JobRecord } from '../../../src/machines/jobs/job.ts';
-import { jobs } from '../../../src/machines/jobs/jobs.ts';
-import { table as rows } from '../../../src/machines/jobs/rows.ts';
+import { jobs } from '../../../src/machines/jobs/machine.ts';
+import { table as rows } from '../../../src/machines/jobs/snapshot.ts';
 import type { JobsState } from '../../../src/machines/jobs/state.ts';
 import type { Case } from '../../fixtures/cases.ts';
 import { Stage } from '../stage.ts';

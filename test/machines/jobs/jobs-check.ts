@@ -1,12 +1,12 @@
-import { encodeCommand } from '../../../src/machines/frame/command.ts';
 import type { JobsState } from '../../../src/machines/jobs/state.ts';
-import type { Operation } from '../../../src/machines/machines.ts';
-import { knownLevel, type Transaction } from '../../../src/machines/transaction.ts';
-import { wrongTable } from '../../../src/simulation/job-table.ts';
+import { encodeCommand } from '../../../src/machines/runtime/command.ts';
+import type { Operation } from '../../../src/machines/runtime/registry.ts';
+import { knownLevel, type Transaction } from '../../../src/machines/runtime/transaction.ts';
+import { wrongTable } from '../../../src/simulation/checkers/job-table-checker.ts';
+import { Random } from '../../../src/simulation/core/random.ts';
 import { jobsModel } from '../../../src/simulation/models/jobs-model.ts';
 import type { Known, Question } from '../../../src/simulation/models/model.ts';
 import { schedulesModel } from '../../../src/simulation/models/schedules-model.ts';
-import { Random } from '../../../src/simulation/random.ts';
 import { LogBesideModel, wrongAnswer } from '../log-beside-model.ts';
 
 const entriesMax = 60;

@@ -1,6 +1,6 @@
 import test from 'ava';
-import { peoplesCalendar } from '../../../src/calendar.ts';
-import { slotAfter, slotsBetween } from '../../../src/machines/schedules/slots.ts';
+import { peoplesCalendar } from '../../../src/common/platform/calendar.ts';
+import { slotAfter, slotsBetween } from '../../../src/machines/schedules/occurrences.ts';
 
 /* When schedules are due, by the clocks of people. */
 

@@ -1,9 +1,9 @@
-import { utf8BytesOf } from '../../../src/codec/byte-string.ts';
-import { encodeCommand } from '../../../src/machines/frame/command.ts';
-import type { Operation } from '../../../src/machines/machines.ts';
+import { utf8BytesOf } from '../../../src/common/codec/byte-string.ts';
+import { encodeCommand } from '../../../src/machines/runtime/command.ts';
+import type { Operation } from '../../../src/machines/runtime/registry.ts';
+import { knownLevel } from '../../../src/machines/runtime/transaction.ts';
 import type { Instance } from '../../../src/machines/services/instance.ts';
 import { type ServicesState, usualPolicy } from '../../../src/machines/services/state.ts';
-import { knownLevel } from '../../../src/machines/transaction.ts';
 import { LogBesideModel } from '../log-beside-model.ts';
 
 type Levels = readonly [n0: number, n1: number];

@@ -1,9 +1,9 @@
-import { encodeCommand } from '../../../src/machines/frame/command.ts';
-import type { Operation } from '../../../src/machines/machines.ts';
-import { knownLevel } from '../../../src/machines/transaction.ts';
-import { wrongPlaces } from '../../../src/simulation/fleet-judge.ts';
+import { encodeCommand } from '../../../src/machines/runtime/command.ts';
+import type { Operation } from '../../../src/machines/runtime/registry.ts';
+import { knownLevel } from '../../../src/machines/runtime/transaction.ts';
+import { wrongPlaces } from '../../../src/simulation/checkers/placement-checker.ts';
+import { Random } from '../../../src/simulation/core/random.ts';
 import { servicesModel } from '../../../src/simulation/models/services-model.ts';
-import { Random } from '../../../src/simulation/random.ts';
 import { LogBesideModel, wrongAnswer } from '../log-beside-model.ts';
 
 const entriesMax = 120;

@@ -1,5 +1,5 @@
 import assert from 'node:assert/strict';
-import { textOf, utf8BytesOf } from '../../../src/codec/byte-string.ts';
+import { textOf, utf8BytesOf } from '../../../src/common/codec/byte-string.ts';
 import type { Instance } from '../../../src/machines/services/instance.ts';
 import type { Case } from '../../fixtures/cases.ts';
 import { ServicesOnLog } from '../../fixtures/services-on-log.ts';

@@ -1,4 +1,4 @@
-import { explore } from '../../../src/simulation/explorer.ts';
+import { explore } from '../../../src/simulation/explorer/explorer.ts';
 import { checkDeadLeaders } from '../../consensus/dead-leader-schedules.ts';
 import { checkLeaseSchedules } from '../../consensus/lease-schedules.ts';
 import { checkNarrowSchedules } from '../../consensus/narrow-schedules.ts';

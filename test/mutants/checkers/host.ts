@@ -21,10 +21,10 @@ export const checkers: readonly Checker[] = [
     rooms: ['host', 'machines'],
     run: () => brokenCase(leaseCheckpointCases),
   },
-  { name: 'agents', rooms: ['agent'], run: () => brokenCase(agentCases) },
+  { name: 'agents', rooms: ['orchestrator'], run: () => brokenCase(agentCases) },
   {
     name: 'what a leader counts and decides alone',
-    rooms: ['host'],
+    rooms: ['host', 'common'],
     run: () =>
       brokenCase([
         ...jobDispatcherCases,

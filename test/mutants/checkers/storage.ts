@@ -27,7 +27,7 @@ export const checkers: readonly Checker[] = [
     rooms: ['host', 'storage'],
     run: async () => checkGap() ?? (await checkJournalReading(60)),
   },
-  { name: 'damaged backups', rooms: ['storage'], run: checkBackupDamage },
+  { name: 'damaged backups', rooms: ['storage', 'formats'], run: checkBackupDamage },
   {
     name: 'crash points and flipped bits of the metadata',
     rooms: ['storage'],

@@ -1,0 +1,39 @@
+import { randomUUID } from 'node:crypto';
+import { splitJsonArray } from '../../common/codec/split-json-array.ts';
+import { joinJsonArray, readStoredBatch, wrapMalformed } from '../../common/codec/stored-json.ts';
+import { servedType } from '../../gateway/http/request/content-type.ts';
+import { type RestoredCommand, UnreadableLine } from '../../machines/runtime/parse-command-text.ts';
+import type { Operation } from '../../machines/runtime/registry.ts';
+import { only, type Transaction } from '../../machines/runtime/transaction.ts';
+import { validateBatch, validateTransaction } from '../../server/validation/transaction.ts';
+
+/**
+ * Turns a line of logs.txt into a transaction that the leader admits. Malformed data from releases
+ * up to 0.3.0 is wrapped and keeps its sequence numbers. Throws UnreadableLine.
+ */
+export function prepareReplay(command: RestoredCommand): Transaction {
+  const { compare, success, failure } =
+    command.type === 'putAll' ? createAppend(command.data) : command.transaction;
+  const transaction = { compare, success: success.map(repair), failure: failure.map(repair) };
+  const violation = validateTransaction(transaction);
+  if (violation !== undefined) throw new UnreadableLine(violation);
+  return transaction;
+}
+
+function createAppend(data: Uint8Array): Transaction {
+  const count = splitJsonArray(data).length;
+  if (count === 0) throw new UnreadableLine('PUT_ALL is not followed by a JSON array of objects');
+  return only({ op: 'journal.append', batchId: randomUUID(), count, data });
+}
+
+function repair(operation: Operation): Operation {
+  if (operation.op === 'keys.put') return { ...operation, type: servedType(operation.type) };
+  if (operation.op !== 'journal.append') return operation;
+  if (validateBatch(operation.data, operation.count) === undefined) return operation;
+  const objects = readStoredBatch(operation.data).map(element =>
+    validateBatch(toBatch([element]), 1) === undefined ? element : wrapMalformed(element),
+  );
+  return { ...operation, data: toBatch(objects) };
+}
+
+const toBatch = (elements: readonly Uint8Array[]): Buffer => Buffer.from(joinJsonArray(elements));

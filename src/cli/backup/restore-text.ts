@@ -1,0 +1,95 @@
+import { readFileSync } from 'node:fs';
+import { resolve } from 'node:path';
+import { Presets, SingleBar } from 'cli-progress';
+import type { ClusterClient } from '../../client/cluster-client.ts';
+import { StartupError } from '../../common/errors/startup-error.ts';
+import { keyRange } from '../../machines/kv/key-range.ts';
+import { restoredCommand, UnreadableLine } from '../../machines/runtime/parse-command-text.ts';
+import type { Transaction } from '../../machines/runtime/transaction.ts';
+import { snapshotWord } from '../../server/mirrors/text-mirror.ts';
+import { decodeUtf8 } from '../support/read-text.ts';
+import { withClient } from '../support/with-client.ts';
+import { prepareReplay } from './prepare-replay.ts';
+
+const timeoutMs = 30_000;
+/** Under way at a time; the session keeps them in their order. */
+const inFlightMax = 100;
+
+/**
+ * `gossip-raft restore --from-text logs.txt`: makes an empty store what the lines tell of. All
+ * lines are read before the first is carried out, so a file with an error changes nothing.
+ */
+export async function restoreText(path: string, options: { config: string }): Promise<void> {
+  const commands = readCommands(resolve(path));
+  if (commands.length === 0) {
+    throw new StartupError(`${path} tells of nothing that could be restored; name another file`);
+  }
+  const bar = new SingleBar(
+    { format: '{bar} {value}/{total} lines, {eta_formatted} left' },
+    Presets.shades_classic,
+  );
+  let refusedCount = 0;
+  await withClient(options, async client => {
+    await requireEmpty(client);
+    bar.start(commands.length, 0);
+    const running = new Set<Promise<void>>();
+    for (const command of commands) {
+      const done: Promise<void> = carryOut(client, command).then(hadEffect => {
+        if (!hadEffect) refusedCount += 1;
+        running.delete(done);
+        bar.increment();
+      });
+      running.add(done);
+      if (running.size >= inFlightMax) await Promise.race(running);
+    }
+    await Promise.all(running);
+  }).finally(() => bar.stop());
+  const refused = refusedCount === 0 ? '' : `; ${refusedCount} of them could not be done again`;
+  process.stdout.write(`restored from ${commands.length} lines of ${path}${refused}\n`);
+}
+
+function readCommands(path: string): Transaction[] {
+  return textOf(path)
+    .split('\n')
+    .flatMap((line, place) => {
+      if (line.trim() === '') return [];
+      if (line.startsWith(`${snapshotWord} `)) {
+        throw new StartupError(
+          `line ${place + 1} of ${path} stands for entries that came in a snapshot; use the ` +
+            'records of another server, or a backup',
+        );
+      }
+      try {
+        const command = restoredCommand(line);
+        return command === undefined ? [] : prepareReplay(command);
+      } catch (error) {
+        if (!(error instanceof UnreadableLine)) throw error;
+        throw new StartupError(`line ${place + 1} of ${path} cannot be read: ${error.message}`);
+      }
+    });
+}
+
+function textOf(path: string): string {
+  try {
+    return decodeUtf8(readFileSync(path), path);
+  } catch (error) {
+    if (error instanceof StartupError) throw error;
+    const { code } = error as NodeJS.ErrnoException;
+    throw new StartupError(`${path} cannot be read (${code}); name a logs.txt of a server`);
+  }
+}
+
+async function requireEmpty(client: ClusterClient): Promise<void> {
+  const query = keyRange({ limit: 1, countOnly: true });
+  const { answer } = await client.query('keys.range', query, { consistency: 'lease' }, timeoutMs);
+  const { lastSeq } = await client.readEntries({ from: 1, limit: 1 }, timeoutMs);
+  if (answer.count === 0 && lastSeq === 0) return;
+  throw new StartupError(
+    'the store is not empty; restore into a new cluster, so that nothing is mixed or lost',
+  );
+}
+
+async function carryOut(client: ClusterClient, transaction: Transaction): Promise<boolean> {
+  const { result } = await client.transact(transaction, { timeoutMs });
+  return result.type === 'done';
+}

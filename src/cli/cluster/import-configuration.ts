@@ -1,0 +1,34 @@
+import { writeFileSync } from 'node:fs';
+import { resolve } from 'node:path';
+import { StartupError } from '../../common/errors/startup-error.ts';
+import {
+  completed,
+  joinXmlConfigurations,
+  readXmlConfiguration,
+} from '../../config/xml-configuration.ts';
+import { print } from '../support/print.ts';
+import { readText } from '../support/read-text.ts';
+
+/** `gossip-raft config import FILE…`: one configuration out of the XML files of the servers. */
+export function importConfiguration(
+  files: readonly string[],
+  { config }: { readonly config: string },
+): void {
+  const parsed = files.map(file => readXmlConfiguration(file, readText(file)));
+  for (const warning of parsed.flatMap(({ warnings }) => warnings)) {
+    process.stderr.write(`${warning}\n`);
+  }
+  const joined = joinXmlConfigurations(parsed);
+  completed(joined, files);
+  const path = resolve(config);
+  try {
+    writeFileSync(path, `${JSON.stringify(joined, null, 2)}\n`, { flag: 'wx' });
+  } catch (error) {
+    const { code } = error as NodeJS.ErrnoException;
+    const reason = code === 'EEXIST' ? 'it is there already' : `it cannot be written (${code})`;
+    throw new StartupError(`${path}: ${reason}; name another one with --config FILE`);
+  }
+  const names = Object.keys(joined.nodes);
+  print(`${path}: ${names.length} servers, ${names.join(', ')}`);
+  print(`start one with: gossip-raft server ${names[0]} --config ${config}`);
+}

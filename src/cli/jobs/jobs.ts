@@ -1,0 +1,134 @@
+import { buffer } from 'node:stream/consumers';
+import { type WrittenLimit, writtenMember } from '../../api/core/raw-json.ts';
+import { addedJobs, listedJob, wholeJobText } from '../../api/jobs/job-body.ts';
+import { jobNotFound } from '../../api/jobs/job-problems.ts';
+import { newJobsOf, type WrittenJob } from '../../api/jobs/new-jobs.ts';
+import type { ClusterClient } from '../../client/cluster-client.ts';
+import { RestingJobs } from '../../client/jobs/completion-waiters.ts';
+import type { Read } from '../../client/read/query.ts';
+import { StartupError } from '../../common/errors/startup-error.ts';
+import { type JobState, jobStates } from '../../machines/jobs/job.ts';
+import type { JobPlace } from '../../machines/jobs/queue-index.ts';
+import type { QueryFields } from '../../machines/runtime/registry.ts';
+import { Queue } from '../../sdk/jobs/queue.ts';
+import { done } from '../support/one-operation.ts';
+import { jsonOf, print, printRow } from '../support/print.ts';
+import { decodeUtf8 } from '../support/read-text.ts';
+import { commandTimeoutMs, withClient } from '../support/with-client.ts';
+
+type Options = { readonly config: string };
+
+const msPerSecond = 1000;
+const pageLimit = 1000;
+const byLease = { consistency: 'lease' } as const;
+
+type AddOptions = Options & {
+  readonly type?: string;
+  readonly id?: string;
+  readonly group?: string;
+  readonly after?: string[];
+  readonly priority?: number;
+  readonly delay?: number;
+  readonly at?: string;
+  readonly attempts?: number;
+  readonly timeout?: number;
+  readonly wait?: boolean;
+};
+
+/** `gossip-raft job add QUEUE [PAYLOAD]`: prints its id; with `--wait` what has come of it. */
+export const addJob = (
+  queue: string,
+  given: string | undefined,
+  { type, wait = false, ...options }: AddOptions,
+): Promise<void> =>
+  withClient(options, async client => {
+    const text =
+      given === undefined || given === '-'
+        ? decodeUtf8(await buffer(process.stdin), 'the payload')
+        : given;
+    const payload = jsonOf(text, 'the payload');
+    const body = { ...jobOptionsOf(options), queue, type, payload };
+    // The payload keeps its digits.
+    const written = Buffer.from(`{"payload":${text}}`);
+    const read = (limit: WrittenLimit) => writtenMember(written, 'payload', limit);
+    const jobs = newJobsOf([body], () => read, { isOne: true });
+    const [added] = addedJobs(jobs, await done(client, { op: 'jobs.add', jobs }));
+    const { id = '' } = added ?? {};
+    if (wait) await untilAtRest(client, id);
+    print(wait ? await textOfJob(client, id) : id);
+  });
+
+async function untilAtRest(client: ClusterClient, id: string): Promise<void> {
+  const never = new AbortController();
+  await new RestingJobs(client).wait(id, never.signal);
+}
+
+async function textOfJob(client: ClusterClient, id: string): Promise<string> {
+  const { answer } = await client.query('jobs.get', { id }, byLease, commandTimeoutMs);
+  if (answer.found === undefined) throw jobNotFound(id);
+  // In JSON a raw carriage return is white space; escaping it would make the output invalid.
+  return wholeJobText(answer.found).replaceAll('\r', '');
+}
+
+function jobOptionsOf({
+  id,
+  group,
+  after,
+  priority,
+  delay,
+  at,
+  attempts,
+  timeout,
+}: AddOptions): Omit<WrittenJob, 'payload'> {
+  return {
+    ...{ id, group, after, priority, runAt: at, maxAttempts: attempts },
+    delayMs: delay === undefined ? undefined : msPerSecond * delay,
+    timeoutMs: timeout === undefined ? undefined : msPerSecond * timeout,
+  };
+}
+
+/** `gossip-raft job get ID`: all about it, as JSON. */
+export const showJob = (id: string, options: Options): Promise<void> =>
+  withClient(options, async client => print(await textOfJob(client, id)));
+
+type ListOptions = Options & {
+  readonly queue?: string;
+  readonly state?: string;
+  readonly type?: string;
+  readonly worker?: string;
+};
+
+/** `gossip-raft job list`: id, queue, type, state and attempt of each. */
+export const listJobs = ({ queue, state, type, worker, ...options }: ListOptions): Promise<void> =>
+  withClient(options, async client => {
+    if (state !== undefined && !(jobStates as readonly string[]).includes(state)) {
+      throw new StartupError(`there is no state "${state}", only ${jobStates.join(', ')}`);
+    }
+    const asked = { queue, state: state as JobState | undefined, type, worker, limit: pageLimit };
+    for (let from: JobPlace | undefined = { line: 0, place: 0 }; from !== undefined; ) {
+      const fields: QueryFields<'jobs.list'> = { ...asked, from };
+      const page: Read<'jobs.list'> = await client.query(
+        'jobs.list',
+        fields,
+        byLease,
+        commandTimeoutMs,
+      );
+      for (const job of page.answer.jobs.map(listedJob)) {
+        const { id, attempt, max_attempts: max } = job;
+        printRow(id, job.queue, job.type, job.state, `${attempt}/${max}`);
+      }
+      from = page.answer.next;
+    }
+  });
+
+/** `gossip-raft job cancel|retry|promote ID...`: one after the other. */
+export const steerJobs = (
+  action: 'cancel' | 'retry' | 'promote',
+  ids: readonly string[],
+  options: Options,
+): Promise<void> =>
+  withClient(options, async client => {
+    const queue = new Queue(client, 'any', { patienceMs: commandTimeoutMs });
+    for (const id of ids) await queue[action](id);
+    queue.close();
+  });

@@ -1,0 +1,29 @@
+import type { WrittenSettings } from '../../api/jobs/queue-settings.ts';
+import { Queue } from '../../sdk/jobs/queue.ts';
+import { jsonOf, print, printRow } from '../support/print.ts';
+import { commandTimeoutMs, withClient } from '../support/with-client.ts';
+
+type Options = { readonly config: string };
+
+/** `gossip-raft queue list`: each queue with its jobs by state. */
+export const listQueues = (options: Options): Promise<void> =>
+  withClient(options, async client => {
+    const demand = { consistency: 'lease' } as const;
+    const all = { queue: undefined };
+    const { answer } = await client.query('jobs.queues', all, demand, commandTimeoutMs);
+    for (const { name, counts, settings } of answer.queues) {
+      const some = Object.entries(counts).filter(([, count]) => count > 0);
+      const told = some.map(([state, count]) => `${count} ${state}`).join(', ') || 'empty';
+      printRow(name, `${told}${settings?.isPaused === true ? ', paused' : ''}`);
+    }
+  });
+
+/** `gossip-raft queue set QUEUE SETTINGS`: prints what holds from now on. */
+export const setQueue = (name: string, settings: string, options: Options): Promise<void> =>
+  withClient(options, async client => {
+    const queue = new Queue(client, name, { patienceMs: commandTimeoutMs });
+    await queue.configure(jsonOf(settings, 'what shall be set') as WrittenSettings);
+    const { jobs: _, oldest_ready_at: __, ...told } = await queue.describe();
+    queue.close();
+    print(JSON.stringify(told, undefined, 2));
+  });

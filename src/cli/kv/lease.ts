@@ -1,0 +1,119 @@
+import type { ClusterClient } from '../../client/cluster-client.ts';
+import type { Read } from '../../client/read/query.ts';
+import type { ByteString } from '../../common/codec/byte-string.ts';
+import { bytesOf } from '../../common/codec/byte-string.ts';
+import { StartupError } from '../../common/errors/startup-error.ts';
+import { quoted } from '../../common/tokenize.ts';
+import { keepLeasesAlive } from '../../gateway/kv/keep-alive.ts';
+import type { QueryFields } from '../../machines/runtime/registry.ts';
+import { done } from '../support/one-operation.ts';
+import { print } from '../support/print.ts';
+import { commandTimeoutMs, withClient } from '../support/with-client.ts';
+import { keepAlive } from './keep-alive.ts';
+
+type Options = { readonly config: string };
+
+const msPerSecond = 1000;
+const pageLimit = 1000;
+/** Deadlines are the affair of the leader. */
+const byLease = { consistency: 'lease' } as const;
+
+/** `gossip-raft lease grant SECONDS`: prints its number. */
+export const grantLease = (seconds: number, options: Options): Promise<void> =>
+  withClient(options, async client => {
+    const ttlMs = msPerSecond * seconds;
+    const { lease } = await done(client, { op: 'leases.grant', ttlMs });
+    print(String(lease));
+  });
+
+/** `gossip-raft lease revoke NUMBER...`: tells how many of them were not over yet. */
+export const revokeLeases = (leases: readonly number[], options: Options): Promise<void> =>
+  withClient(options, async client => {
+    const { ended } = await done(client, { op: 'leases.revoke', leases });
+    print(String(ended));
+  });
+
+/** `gossip-raft lease show NUMBER`: its time, and what hangs on it. */
+export const showLease = (lease: number, options: Options): Promise<void> =>
+  withClient(options, async client => {
+    const { answer } = await client.query('leases.get', { lease }, byLease, commandTimeoutMs);
+    if (answer.found === undefined) throw isOver(lease);
+    print(lineOf(answer.found));
+    for (let start: ByteString | undefined = '' as ByteString; start !== undefined; ) {
+      const asked: QueryFields<'keys.attached'> = { lease, start, limit: pageLimit };
+      const page: Read<'keys.attached'> = await client.query(
+        'keys.attached',
+        asked,
+        byLease,
+        commandTimeoutMs,
+      );
+      for (const key of page.answer.keys) print(`key ${quoted(bytesOf(key).toString())}`);
+      for (const lock of page.answer.locks) print(`lock ${quoted(lock)}`);
+      start = page.answer.next;
+    }
+  });
+
+/** `gossip-raft lease list`: those that are alive, by number. */
+export const listLeases = (options: Options): Promise<void> =>
+  withClient(options, async client => {
+    for (let start: number | undefined = 1; start !== undefined; ) {
+      const asked: QueryFields<'leases.list'> = { start, limit: pageLimit };
+      const page: Read<'leases.list'> = await client.query(
+        'leases.list',
+        asked,
+        byLease,
+        commandTimeoutMs,
+      );
+      for (const lease of page.answer.leases) print(lineOf(lease));
+      start = page.answer.next;
+    }
+  });
+
+/** `gossip-raft lease keep-alive NUMBER...`: once; or until it is interrupted, or one is over. */
+export const keepLeases = (
+  leases: readonly number[],
+  options: Options & { readonly once?: boolean },
+): Promise<void> =>
+  withClient(options, async client => {
+    const { answer } = await keepLeasesAlive(client, leases, commandTimeoutMs);
+    for (const { lease, ttlMs } of answer.leases) {
+      if (ttlMs === 0) throw isOver(lease);
+      print(`lease ${lease} has ${secondsOf(ttlMs)} from now on`);
+    }
+    if (options.once !== true) await keepAll(client, answer.leases);
+  });
+
+function keepAll(
+  client: ClusterClient,
+  leases: readonly { readonly lease: number; readonly ttlMs: number }[],
+): Promise<void> {
+  return new Promise((resolve, reject) => {
+    const stops = leases.map(one => keepAlive(client, one, () => end(one.lease)));
+    const end = (lost?: number): void => {
+      for (const stop of stops) stop();
+      if (lost === undefined) resolve();
+      else reject(isOver(lost));
+    };
+    for (const signal of ['SIGINT', 'SIGTERM'] as const) process.once(signal, () => end());
+  });
+}
+
+const isOver = (lease: number): StartupError =>
+  new StartupError(`there is no lease ${lease}: it has ended, and what hung on it is gone`);
+
+const secondsOf = (ms: number): string => `${ms / msPerSecond} s`;
+
+const lineOf = ({
+  lease,
+  ttlMs,
+  remainingMs,
+  isPrivate,
+}: {
+  readonly lease: number;
+  readonly ttlMs: number;
+  readonly remainingMs?: number | undefined;
+  readonly isPrivate: boolean;
+}): string => {
+  const left = remainingMs === undefined ? '' : `, ${secondsOf(remainingMs)} left`;
+  return `lease ${lease} of ${secondsOf(ttlMs)}${left}${isPrivate ? ', of one key or lock' : ''}`;
+};

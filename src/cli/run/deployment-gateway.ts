@@ -1,0 +1,95 @@
+import { RequestProblem } from '../../api/core/problem.ts';
+import type { ClusterClient } from '../../client/cluster-client.ts';
+import { formatAddress } from '../../common/addresses.ts';
+import { ClusterError } from '../../common/errors/cluster-error.ts';
+import type { Workloads } from '../../config/cluster-configuration.ts';
+import type { LoadedConfiguration } from '../../config/load-configuration.ts';
+import { writtenDeployment } from '../../gateway/services/parse-deployment.ts';
+import { holdBallot, placedServices, whereText } from '../../gateway/services/placed-services.ts';
+import { DeploymentDoor, type DocumentSender } from '../../gateway/services/tcp-listener.ts';
+import type { QueryFields } from '../../machines/runtime/registry.ts';
+import { nameMaxBytes, type Unit } from '../../machines/services/unit.ts';
+import { isWholeDocument } from '../../orchestrator/compose/read-deployment.ts';
+import { done } from '../support/one-operation.ts';
+import { commandTimeoutMs } from '../support/with-client.ts';
+
+/** Takes compose files over TCP, beside a server that runs services. Says where, or why not. */
+export async function openDeploymentGateway(
+  node: string,
+  client: ClusterClient,
+  { workloads }: LoadedConfiguration,
+): Promise<DeploymentDoor | undefined> {
+  if (workloads === undefined) return undefined;
+  const { gatewayPort: port, gatewayHost: host, gatewayToken: token } = workloads;
+  const answer = (text: Uint8Array, sender: DocumentSender) =>
+    deploy(text, { client, workloads, ...sender }).catch(refusal);
+  const say = (what: string) => process.stderr.write(`${node} ${what}\n`);
+  try {
+    const isWhole = isWholeDocument;
+    const door = await DeploymentDoor.open({ host, port, token, isWhole, answer });
+    say(`takes deployments on ${formatAddress({ host, port: door.port })}`);
+    return door;
+  } catch (error) {
+    say(`takes no deployments over TCP: ${(error as Error).message}`);
+    return undefined;
+  }
+}
+
+type Sender = DocumentSender & {
+  readonly client: ClusterClient;
+  readonly workloads: Workloads;
+};
+
+async function deploy(text: Uint8Array, sender: Sender): Promise<readonly string[]> {
+  const { client, workloads } = sender;
+  const { wanted, warnings } = writtenDeployment(text, { ...sender, nameOf: joinedNames });
+  if (sender.isSilent) await demandNothingEnds(client, wanted);
+  await holdBallot(client, workloads, commandTimeoutMs);
+  const { placed, isChanged } = await done(client, { op: 'services.deploy', ...wanted });
+  const services = placedServices(wanted.units, placed);
+  const unplaced = wanted.units
+    .flatMap(unit => unit.services)
+    .filter(name => !services.some(({ service }) => service === name));
+  return [
+    ...services.map(one => `accepted ${one.service} ${one.instance} -> ${whereText(one)}`),
+    ...unplaced.map(service => `accepted ${service}`),
+    ...(isChanged ? [] : ['nothing has changed']),
+    ...warnings.map(warning => `warning: ${warning}`),
+  ];
+}
+
+/**
+ * The rest of a document may be on its way, and what it names must not end. Throws RequestProblem.
+ */
+async function demandNothingEnds(
+  client: ClusterClient,
+  { name, units }: QueryFields<'services.plan'>,
+): Promise<void> {
+  const byLease = { consistency: 'lease' } as const;
+  const { answer } = await client.query('services.get', { name }, byLease, commandTimeoutMs);
+  const named = units.flatMap(({ services }) => services);
+  const known = answer.found?.plan.units.flatMap(({ unit }) => unit.services) ?? [];
+  const missing = known.filter(service => !named.includes(service));
+  if (missing.length === 0) return;
+  const detail =
+    `${missing.join(', ')} of ${name} would end, and nobody has said that the document does; ` +
+    'close your half of the connection, or send a line ...';
+  throw new RequestProblem('aborted', detail, '');
+}
+
+/** There is no file whose name could be used; the same services are the same deployment. */
+const joinedNames = (units: readonly Unit[]): string =>
+  units
+    .flatMap(({ services }) => services)
+    .join('-')
+    .slice(0, nameMaxBytes);
+
+function refusal(error: unknown): readonly string[] {
+  if (error instanceof RequestProblem) return [`rejected: ${error.message}`];
+  if (!(error instanceof ClusterError)) {
+    process.stderr.write(`a deployment over TCP: ${(error as Error).stack}\n`);
+    return ['unknown: the server has failed at it; its log says more'];
+  }
+  // It may yet be done: whoever sends it again does no harm.
+  return [`${error.outcome === 'unknown' ? 'unknown' : 'rejected'}: ${error.message}`];
+}

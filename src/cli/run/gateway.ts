@@ -1,0 +1,25 @@
+import { resolve } from 'node:path';
+import { loadConfiguration } from '../../config/load-configuration.ts';
+import { EventLog, type LogFormat } from '../../logging/event-log.ts';
+import { stopOnSignal } from '../support/stop-on-signal.ts';
+import { type DoorFlags, startGateway } from './start-gateway.ts';
+
+/** `gossip-raft client [PORT]`: runs the client server until it is told to stop. */
+export async function serveClient(
+  options: DoorFlags & {
+    readonly port: number;
+    readonly config: string;
+    readonly logFormat: LogFormat;
+  },
+): Promise<void> {
+  const configuration = loadConfiguration(resolve(options.config));
+  const log = new EventLog({ name: 'client', format: options.logFormat });
+  for (const warning of configuration.warnings) log.say('warn', warning);
+  const { port } = options;
+  const say = log.say.bind(log);
+  const gateway = await startGateway({ configuration, port, flags: options, say });
+  stopOnSignal(async () => {
+    await gateway.stop();
+    await log.close('stopped');
+  });
+}

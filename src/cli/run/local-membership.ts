@@ -1,0 +1,168 @@
+import { type ChildProcess, spawn } from 'node:child_process';
+import { once } from 'node:events';
+import { readFileSync } from 'node:fs';
+import { join } from 'node:path';
+import { setTimeout as wait } from 'node:timers/promises';
+import { type ClusterView, viewCluster } from '../../client/cluster/cluster-view.ts';
+import type { MemberView } from '../../client/cluster/member-view.ts';
+import type { ClusterClient } from '../../client/cluster-client.ts';
+import { addressText, isSameEndpoint, parseAddress } from '../../common/addresses.ts';
+import { ClusterError } from '../../common/errors/cluster-error.ts';
+import { StartupError } from '../../common/errors/startup-error.ts';
+import type { MemberChange, NodeId } from '../../common/types.ts';
+import type { LoadedConfiguration } from '../../config/load-configuration.ts';
+import { mainPath, nodeFlags } from '../node-command.ts';
+import { commandTimeoutMs, withClient } from '../support/with-client.ts';
+import { stopChild } from './local-servers.ts';
+
+const pollMs = 100;
+/** Reconciliation fails if its status does not change for this long. */
+const stallTimeoutMs = 60_000;
+/** Time for a removed server to record its removal and exit. */
+const exitTimeoutMs = 10_000;
+
+type Options = {
+  readonly client: ClusterClient;
+  readonly configuration: Pick<LoadedConfiguration, 'nodes' | 'path' | 'dataRoot'>;
+  readonly log: (message: string) => void;
+  readonly isCancelled?: () => boolean;
+};
+
+/** `gossip-raft reconcile-local`, for `scripts/run.sh`. Prints the resulting number of members. */
+export const reconcileLocal = (options: { readonly config: string }): Promise<void> =>
+  withClient(options, async (client, configuration) => {
+    const log = (message: string) => process.stderr.write(`${message}\n`);
+    await new LocalMembership({ client, configuration, log }).reconcile();
+    process.stdout.write(`${client.servers.length}\n`);
+  });
+
+/**
+ * Applies edits made to the server list while a single-machine cluster was stopped. Servers only
+ * propose edits that they observe while running. The caller starts the listed servers.
+ *
+ * An unlisted member is removed only if it is stopped and its data directory is here. It runs once
+ * more for that, because the change needs a majority of the old membership.
+ */
+export class LocalMembership {
+  readonly #options: Options;
+  readonly #retiring = new Map<string, ChildProcess | undefined>();
+
+  constructor(options: Options) {
+    this.#options = options;
+  }
+
+  /** Resolves when the membership matches. Throws a StartupError if progress stalls. */
+  async reconcile(): Promise<void> {
+    try {
+      let previous = '';
+      let deadlineMs = 0;
+      while (this.#options.isCancelled?.() !== true) {
+        const status = await this.#step();
+        if (status === undefined) return await this.#waitForExits();
+        if (status !== previous) deadlineMs = performance.now() + stallTimeoutMs;
+        previous = status;
+        if (performance.now() > deadlineMs) throw this.#failure(status);
+        await wait(pollMs);
+      }
+    } finally {
+      await Promise.all(this.#running.map(stopChild));
+    }
+  }
+
+  /** Returns the reason to keep waiting, or undefined when the membership matches. */
+  async #step(): Promise<string | undefined> {
+    const { client, configuration } = this.#options;
+    const view = await viewCluster(client);
+    const responding = view.members.filter(
+      ({ standing, reachable, fact }) =>
+        standing === 'voter' && reachable && fact?.role !== 'fresh',
+    );
+    if (responding.length === 0) return view.reason;
+    // Another cluster with the same name may be using our ports. Its membership must not change.
+    if (!responding.some(({ id, fact }) => fact?.directoryId === this.#readDirectoryId(id))) {
+      throw this.#failure('the configured ports belong to a cluster with another data directory');
+    }
+    for (const member of view.members) this.#retireIfUnlisted(member);
+    if (view.leader === undefined) return view.reason;
+    const voters = view.members.filter(one => one.standing === 'voter' && !one.isLeaving);
+    const isDone =
+      Object.keys(configuration.nodes).every(id => voters.some(voter => voter.id === id)) &&
+      !view.members.some(({ id }) => this.#retiring.has(id));
+    return isDone ? undefined : this.#propose(view);
+  }
+
+  async #propose({ members, changes: pending, reason }: ClusterView): Promise<string> {
+    const { client, configuration, log, isCancelled } = this.#options;
+    const staying = members.filter(({ isLeaving }) => !isLeaving).map(({ id }) => id as NodeId);
+    const retiring = members.filter(({ id }) => this.#retiring.has(id));
+    const changes: MemberChange[] = [
+      ...Object.entries(configuration.nodes)
+        .filter(([id]) => !staying.includes(id as NodeId))
+        // A renamed server can join only after the old name has released the address.
+        .filter(
+          ([, node]) => !retiring.some(old => isSameEndpoint(parseAddress(old.address), node)),
+        )
+        .map(([id, node]) => ({
+          type: 'put' as const,
+          id: id as NodeId,
+          address: addressText(node),
+        })),
+      ...staying.filter(id => this.#retiring.has(id)).map(id => ({ type: 'remove' as const, id })),
+    ];
+    if (changes.length === 0 || isCancelled?.() === true) return pending.join('; ') || reason;
+    try {
+      await client.changeMembers(changes, commandTimeoutMs);
+    } catch (error) {
+      if (error instanceof ClusterError) return error.message;
+      throw error;
+    }
+    const summary = changes.map(
+      ({ type, id }) => `${type === 'put' ? 'adding' : 'removing'} ${id}`,
+    );
+    log(`resizing the cluster: ${summary.join(', ')}`);
+    return reason;
+  }
+
+  #retireIfUnlisted({ id, address, reachable, isFollowing }: MemberView): void {
+    const { nodes, path, dataRoot } = this.#options.configuration;
+    if (nodes[id] !== undefined || reachable || isFollowing || this.#retiring.has(id)) return;
+    if (this.#readDirectoryId(id) === undefined) return;
+    this.#retiring.set(id, undefined);
+    if (Object.values(nodes).some(node => isSameEndpoint(node, parseAddress(address)))) return;
+    const flags = [id, '--config', path, '--data-dir', dataRoot, '--unlisted-address', address];
+    const child = spawn(process.execPath, [...nodeFlags, mainPath, 'server', ...flags], {
+      // The IPC channel stops the server if this process dies.
+      stdio: ['ignore', 'ignore', 'inherit', 'ipc'],
+    });
+    child.on('error', ({ message }) => this.#options.log(`cannot start ${id}: ${message}`));
+    this.#retiring.set(id, child);
+  }
+
+  /** Returns undefined if the server has no readable metadata here. */
+  #readDirectoryId(id: string): unknown {
+    const path = join(this.#options.configuration.dataRoot, id, 'metadata.json');
+    try {
+      return JSON.parse(readFileSync(path, 'utf8')).directoryId;
+    } catch {
+      return undefined;
+    }
+  }
+
+  get #running(): ChildProcess[] {
+    return [...this.#retiring.values()]
+      .flatMap(child => child ?? [])
+      .filter(({ exitCode, signalCode }) => exitCode === null && signalCode === null);
+  }
+
+  async #waitForExits(): Promise<void> {
+    const signal = AbortSignal.timeout(exitTimeoutMs);
+    await Promise.allSettled(this.#running.map(child => once(child, 'exit', { signal })));
+  }
+
+  #failure(reason: string): StartupError {
+    const { path, dataRoot } = this.#options.configuration;
+    return new StartupError(
+      `cannot match the membership to ${path}: ${reason}. See ${join(dataRoot, 'logs')}`,
+    );
+  }
+}

@@ -1,0 +1,21 @@
+import { isUtf8 } from 'node:buffer';
+import { readFileSync } from 'node:fs';
+import { StartupError } from '../../common/errors/startup-error.ts';
+
+/** What a file says that somebody has named; one sentence when it cannot be read. */
+export function readBytes(file: string): Buffer {
+  try {
+    return readFileSync(file);
+  } catch (error) {
+    throw new StartupError(`${file} cannot be read (${(error as NodeJS.ErrnoException).code})`);
+  }
+}
+
+/** Decodes UTF-8 without its byte order mark. Other encodings are refused, not garbled. */
+export function decodeUtf8(bytes: Uint8Array, name: string): string {
+  if (isUtf8(bytes)) return new TextDecoder().decode(bytes);
+  throw new StartupError(`${name} is not valid UTF-8; save it as UTF-8`);
+}
+
+/** Like `readBytes`, as text; invalid UTF-8 becomes U+FFFD. */
+export const readText = (file: string): string => readBytes(file).toString();

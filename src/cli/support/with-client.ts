@@ -1,0 +1,31 @@
+import { resolve } from 'node:path';
+import { RequestProblem } from '../../api/core/problem.ts';
+import type { ClusterClient } from '../../client/cluster-client.ts';
+import { clientOf } from '../../client/create-client.ts';
+import { UnfitValue } from '../../common/codec/byte-writer.ts';
+import { ClusterError } from '../../common/errors/cluster-error.ts';
+import { StartupError } from '../../common/errors/startup-error.ts';
+import { type LoadedConfiguration, loadConfiguration } from '../../config/load-configuration.ts';
+
+/** So long a command tries to reach the cluster. */
+export const commandTimeoutMs = 5000;
+
+/** Does something with a client of the cluster; what the cluster refuses ends in one sentence. */
+export async function withClient(
+  { config }: { readonly config: string },
+  run: (client: ClusterClient, configuration: LoadedConfiguration) => Promise<void>,
+): Promise<void> {
+  const configuration = loadConfiguration(resolve(config));
+  const client = clientOf(configuration, { connectsAtOnce: false });
+  try {
+    await run(client, configuration);
+  } catch (error) {
+    if (error instanceof UnfitValue) {
+      throw new StartupError(`an argument does not fit: ${error.message}`);
+    }
+    const isWorded = error instanceof ClusterError || error instanceof RequestProblem;
+    throw isWorded ? new StartupError(error.message) : error;
+  } finally {
+    client.close();
+  }
+}

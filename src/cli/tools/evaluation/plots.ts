@@ -1,0 +1,74 @@
+import { writeFileSync } from 'node:fs';
+import { join } from 'node:path';
+import { print } from '../../support/print.ts';
+import { percentile, type Verdict } from './verdict.ts';
+
+const size = { width: 900, height: 420 };
+const pointsPerLine = 200;
+const troubles: ReadonlySet<string> = new Set(['dropped', 'delayed']);
+
+/** Draws the latencies and the messages between servers. */
+export const drawPlots = (folder: string, verdicts: readonly Verdict[]): Promise<void> =>
+  drawCharts(folder, {
+    'latencies.svg': latencyChart(verdicts),
+    'messages.svg': messageChart(verdicts),
+  });
+
+/** Draws each into its file; says so where the library is missing. */
+export async function drawCharts(
+  folder: string,
+  charts: Readonly<Record<string, object>>,
+  height = size.height,
+): Promise<void> {
+  // It is large, and only whoever evaluates needs it.
+  const echarts = await import('echarts').catch(() => undefined);
+  if (echarts === undefined) {
+    print('no plots: they need the package echarts; npm install echarts');
+    return;
+  }
+  for (const [file, option] of Object.entries(charts)) {
+    const chart = echarts.init(null, null, { renderer: 'svg', ssr: true, ...size, height });
+    chart.setOption({ animation: false, backgroundColor: '#ffffff', ...option });
+    writeFileSync(join(folder, file), chart.renderToSVGString());
+    chart.dispose();
+  }
+}
+
+export const layout = { legend: { top: 45 }, grid: { top: 105, left: 70, right: 30, bottom: 60 } };
+
+const latencyChart = (verdicts: readonly Verdict[]): object => ({
+  ...layout,
+  title: { text: 'How many were committed, and done, within how long', left: 'center' },
+  xAxis: { type: 'log', name: 'milliseconds', nameLocation: 'middle', nameGap: 30, min: 0.1 },
+  yAxis: { type: 'value', name: '%', max: 100 },
+  series: verdicts.flatMap(({ name, toCommit, toDone }) => [
+    lineOf(`${name}: committed`, toCommit, 'solid'),
+    lineOf(`${name}: done`, toDone, 'dashed'),
+  ]),
+});
+
+const lineOf = (name: string, sorted: readonly number[], type: 'solid' | 'dashed'): object => ({
+  ...{ name, type: 'line', showSymbol: false, lineStyle: { type, width: 2 } },
+  data: Array.from({ length: pointsPerLine + 1 }, (_, place) => {
+    const percent = (100 * place) / pointsPerLine;
+    return [Math.max(0.1, percentile(sorted, Math.max(percent, 0.01))), percent];
+  }),
+});
+
+const messageChart = (verdicts: readonly Verdict[]): object => {
+  const kinds = [...new Set(verdicts.flatMap(({ sentByKind }) => [...sentByKind.keys()]))];
+  return {
+    ...layout,
+    title: { text: 'Messages between servers for each that was acknowledged', left: 'center' },
+    xAxis: { type: 'category', data: verdicts.map(({ name }) => name) },
+    yAxis: { type: 'value' },
+    series: kinds
+      .filter(kind => !troubles.has(kind))
+      .map(kind => ({
+        ...{ name: kind, type: 'bar', stack: 'all', barMaxWidth: 90 },
+        data: verdicts.map(({ sentByKind, acknowledged }) =>
+          Number(((sentByKind.get(kind) ?? 0) / Math.max(1, acknowledged)).toFixed(3)),
+        ),
+      })),
+  };
+};

@@ -1,0 +1,52 @@
+import { once } from 'node:events';
+import { createServer, type Server } from 'node:net';
+import { StartupError } from '../../../common/errors/startup-error.ts';
+import { listenProblem } from '../../../transport/grpc/check-port.ts';
+
+const host = '127.0.0.1';
+/** Below the ephemeral range, where an outgoing connection could take a reserved port. */
+const firstPort = 10_100;
+const lastPort = 11_999;
+
+/**
+ * Reserves loopback ports among concurrent evaluations. Probing is not enough: a port looks free
+ * until its server has started, and again while it restarts. A listener on an even port is
+ * therefore the lock for the next odd port, and the system releases it if this process dies.
+ */
+export class PortReservations {
+  readonly #locks: Server[] = [];
+  #next = firstPort;
+
+  /** Returns a free port. Throws a StartupError if the range is exhausted. */
+  async reserve(): Promise<number> {
+    while (this.#next < lastPort) {
+      const port = this.#next + 1;
+      this.#next += 2;
+      const lock = await tryListen(port - 1);
+      if (lock === undefined) continue;
+      if ((await listenProblem({ host, port })) === undefined) {
+        this.#locks.push(lock);
+        return port;
+      }
+      lock.close();
+    }
+    throw new StartupError(
+      `no port from ${firstPort} to ${lastPort} is free on ${host}; run fewer evaluations at once`,
+    );
+  }
+
+  close(): void {
+    for (const lock of this.#locks.splice(0)) lock.close();
+  }
+}
+
+async function tryListen(port: number): Promise<Server | undefined> {
+  const server = createServer(socket => socket.destroy()).unref();
+  try {
+    await once(server.listen(port, host), 'listening');
+    return server;
+  } catch (error) {
+    if ((error as NodeJS.ErrnoException).code === 'EADDRINUSE') return undefined;
+    throw error;
+  }
+}

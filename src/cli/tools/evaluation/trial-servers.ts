@@ -1,0 +1,166 @@
+import { type ChildProcess, spawn } from 'node:child_process';
+import { once } from 'node:events';
+import { closeSync, mkdirSync, openSync, writeFileSync } from 'node:fs';
+import { join } from 'node:path';
+import { setTimeout as wait } from 'node:timers/promises';
+import { StartupError } from '../../../common/errors/startup-error.ts';
+import { connect } from '../../../sdk/client.ts';
+import { mainPath, nodeFlags } from '../../node-command.ts';
+import { PortReservations } from './port-reservations.ts';
+
+const patienceMs = 30_000;
+const pollMs = 50;
+
+type Client = ReturnType<typeof connect>;
+type Sent = { startedAtMs: number; readonly byKind: Map<string, number> };
+
+/** Servers of a trial, each a process of its own, with its data and output in one folder. */
+export class TrialServers {
+  readonly configuration: string;
+  readonly client: Client;
+  readonly #folder: string;
+  readonly #ports: PortReservations;
+  readonly #environment: NodeJS.ProcessEnv;
+  readonly #children = new Map<string, ChildProcess>();
+  /** Their ports for HTTP, where they have one. */
+  readonly #doors = new Map<string, number>();
+  /** What was sent by each process that ran, by server and start. */
+  readonly #sent = new Map<string, Sent>();
+  /** One at a time: two would start the same server again. */
+  #killing: Promise<void> | undefined;
+  #isStopping = false;
+
+  static async start(options: {
+    readonly folder: string;
+    readonly count: number;
+    readonly environment: NodeJS.ProcessEnv;
+    /** Of the configuration, beside the servers. */
+    readonly settings?: object;
+    /** Each server has a door for HTTP. */
+    readonly hasDoors?: boolean;
+  }): Promise<TrialServers> {
+    const { folder, count, environment, settings, hasDoors = false } = options;
+    mkdirSync(folder, { recursive: true });
+    const nodes: Record<string, { readonly host: string; readonly port: number }> = {};
+    const ports = new PortReservations();
+    for (let place = 0; place < count; place += 1) {
+      nodes[`n${place}`] = { host: '127.0.0.1', port: await ports.reserve() };
+    }
+    const configuration = join(folder, 'cluster-configuration.json');
+    writeFileSync(configuration, JSON.stringify({ ...settings, nodes }, null, 2));
+    const servers = new TrialServers(folder, configuration, environment, ports);
+    try {
+      for (const id of Object.keys(nodes)) {
+        if (hasDoors) servers.#doors.set(id, await ports.reserve());
+        servers.#startServer(id);
+      }
+      await servers.leader();
+    } catch (error) {
+      await servers.stop();
+      throw error;
+    }
+    return servers;
+  }
+
+  private constructor(
+    folder: string,
+    configuration: string,
+    environment: NodeJS.ProcessEnv,
+    ports: PortReservations,
+  ) {
+    this.#ports = ports;
+    this.#folder = folder;
+    this.#environment = environment;
+    this.configuration = configuration;
+    this.client = connect({ config: configuration });
+  }
+
+  get doors(): readonly number[] {
+    return [...this.#doors.values()];
+  }
+
+  /** Whoever leads; waits until somebody does. */
+  async leader(): Promise<string> {
+    const endsAt = Date.now() + patienceMs;
+    while (Date.now() < endsAt) {
+      for (const { facts, server } of await this.#describeAll()) {
+        if (facts[0]?.fact.role === 'leader') return server;
+      }
+      await wait(pollMs);
+    }
+    throw new StartupError(`no server leads; the logs in ${this.#folder} say why`);
+  }
+
+  /** Without a chance to tidy up; it is started again at once. */
+  killLeader(): Promise<void> {
+    this.#killing ??= this.#killOne().finally(() => {
+      this.#killing = undefined;
+    });
+    return this.#killing;
+  }
+
+  async #killOne(): Promise<void> {
+    const id = await this.leader();
+    const child = this.#children.get(id);
+    if (child === undefined || this.#isStopping) return;
+    const ended = once(child, 'exit');
+    child.kill('SIGKILL');
+    await ended;
+    if (!this.#isStopping) this.#startServer(id);
+  }
+
+  /** Takes note of what was sent so far: whoever is killed can tell nobody any more. */
+  async noteSent(): Promise<void> {
+    for (const { server, startedAtWallMs, counters } of await this.#describeAll()) {
+      const byKind = new Map(Object.entries(counters?.messagesByKind ?? {}));
+      byKind.set('dropped', counters?.messagesDropped ?? 0);
+      byKind.set('delayed', counters?.messagesDelayed ?? 0);
+      this.#sent.set(`${server} ${startedAtWallMs}`, { startedAtMs: startedAtWallMs, byKind });
+    }
+  }
+
+  /** Messages between servers, by kind, as far as note was taken. */
+  get sentByKind(): ReadonlyMap<string, number> {
+    const sums = new Map<string, number>();
+    for (const { byKind } of this.#sent.values()) {
+      for (const [kind, count] of byKind) sums.set(kind, (sums.get(kind) ?? 0) + count);
+    }
+    return sums;
+  }
+
+  async stop(): Promise<void> {
+    this.#isStopping = true;
+    await this.#killing?.catch(() => undefined);
+    this.client.close();
+    await Promise.all(
+      [...this.#children.values()].map(async child => {
+        if (child.exitCode !== null || child.signalCode !== null) return;
+        const ended = once(child, 'exit');
+        child.kill('SIGTERM');
+        await ended;
+      }),
+    );
+    this.#ports.close();
+  }
+
+  async #describeAll() {
+    const asked = this.client.servers.map(({ id }) => this.client.describe(id, 1000));
+    const answers = await Promise.allSettled(asked);
+    return answers.flatMap(answer => (answer.status === 'fulfilled' ? [answer.value] : []));
+  }
+
+  #startServer(id: string): void {
+    const output = openSync(join(this.#folder, `${id}.out`), 'a');
+    const door = this.#doors.get(id);
+    const http = door === undefined ? [] : ['--http', String(door)];
+    const flags = ['server', id, '--config', this.configuration, ...http];
+    const child = spawn(process.execPath, [...nodeFlags, mainPath, ...flags], {
+      // The channel ends it when we are gone, however we went; Ctrl-C is for us alone.
+      stdio: ['ignore', output, output, 'ipc'],
+      env: { ...process.env, ...this.#environment },
+      detached: true,
+    });
+    closeSync(output);
+    this.#children.set(id, child);
+  }
+}

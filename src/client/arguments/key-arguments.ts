@@ -1,0 +1,93 @@
+import { z } from 'zod';
+import { optionsSchema, stringSchema } from '../../common/errors/arguments.ts';
+import { ttlMaxMs } from '../../machines/leases/lease-table.ts';
+import { queryCodec } from '../../machines/runtime/query.ts';
+import { durationSchema, signature } from './client-arguments.ts';
+import { fieldSchemas, integerSchema } from './codec-schema.ts';
+
+const key = stringSchema;
+const revision = integerSchema(0);
+const selectorFields = { prefix: key.optional(), start: key.optional(), end: key.optional() };
+type Selector = { readonly [Name in keyof typeof selectorFields]?: unknown };
+
+/** The fields of a `keys.range` query, all optional. */
+export const rangeQueryFields = z.object(fieldSchemas(queryCodec('keys.range'))).partial().shape;
+
+const allKeysHint = "to select all keys, pass { start: '', end: '' }";
+
+/** A selector that is present but undefined is usually an unset variable. */
+const undefinedFields = (selector: Selector): string[] =>
+  (['prefix', 'start', 'end'] as const).filter(
+    name => name in selector && selector[name] === undefined,
+  );
+
+function findSelectorProblem(selector: Selector): string | undefined {
+  const hasBound = selector.start !== undefined || selector.end !== undefined;
+  if (selector.prefix !== undefined) {
+    return hasBound ? 'expected either "prefix" or "start" and "end", not both' : undefined;
+  }
+  const [unset] = undefinedFields(selector);
+  return hasBound || unset === undefined
+    ? undefined
+    : `but "${unset}" is undefined; ${allKeysHint}`;
+}
+
+function findDeleteProblem(selector: Selector): string | undefined {
+  const { prefix, start, end } = selector;
+  if (prefix || (start === '' && end === '')) return undefined;
+  if (!start && !end) return `expected a non-empty "prefix", "start" or "end"; ${allKeysHint}`;
+  const unset = undefinedFields(selector).find(name => name !== 'prefix');
+  return unset === undefined ? undefined : `but "${unset}" is undefined; pass '' for no bound`;
+}
+
+const reporting =
+  (findProblem: (selector: Selector) => string | undefined) =>
+  (selector: Selector, context: z.RefinementCtx): void => {
+    const message = findProblem(selector);
+    if (message !== undefined) context.addIssue({ code: 'custom', message });
+  };
+
+/** The argument checks of each `TextKeys` method. Each throws an InvalidArgumentError. */
+export const keyChecks = {
+  create: signature('new TextKeys', {
+    client: z.custom(
+      value => typeof value === 'object' && value !== null && 'transact' in value,
+      'expected the client that connect() returns',
+    ),
+    options: optionsSchema({ timeoutMs: durationSchema }),
+  }),
+  get: signature('TextKeys.get', {
+    key,
+    options: optionsSchema({ revision: revision.optional() }),
+  }),
+  set: signature('TextKeys.set', {
+    key,
+    value: stringSchema,
+    options: optionsSchema({
+      ttlMs: integerSchema(1, ttlMaxMs).optional(),
+      lease: integerSchema(1).optional(),
+      prev: z.boolean().optional(),
+    }),
+  }),
+  delete: signature('TextKeys.delete', { key }),
+  deleteRange: signature('TextKeys.deleteRange', {
+    range: optionsSchema(selectorFields)
+      .superRefine(reporting(findSelectorProblem))
+      .superRefine(reporting(findDeleteProblem)),
+  }),
+  compact: signature('TextKeys.compact', { revision }),
+  add: signature('TextKeys.add', { key, by: integerSchema(Number.MIN_SAFE_INTEGER) }),
+  list: signature('TextKeys.list', { prefix: z.string("expected a string; '' lists all keys") }),
+  read: signature('TextKeys.read', {
+    options: optionsSchema({
+      ...rangeQueryFields,
+      ...selectorFields,
+      limit: z
+        .union(
+          [integerSchema(1), z.literal(Number.POSITIVE_INFINITY)],
+          'expected a positive integer',
+        )
+        .optional(),
+    }).superRefine(reporting(findSelectorProblem)),
+  }),
+};

@@ -1,0 +1,157 @@
+import { ClusterError } from '../../common/errors/cluster-error.ts';
+import { compareConfigIds } from '../../consensus/state/position.ts';
+import type { Config } from '../../consensus/state/types.ts';
+import type { ClusterClient, ServerDescription } from '../cluster-client.ts';
+import type { ServerAddress } from '../connection/server-connection.ts';
+import { type Judgement, judgeHealth } from './health.ts';
+import { type MemberView, memberView } from './member-view.ts';
+
+export type ForeignView = ServerDescription['foreigners'][number] & { readonly metBy: string };
+export type ClusterView = Judgement & {
+  readonly term: number;
+  readonly leader: string | undefined;
+  readonly commitIndex: number;
+  readonly members: readonly MemberView[];
+  /** Undefined while no server belongs to a cluster. */
+  readonly clusterId: string | undefined;
+  /** Servers of other clusters that ours have met lately: an address in some file is wrong. */
+  readonly foreigners: readonly ForeignView[];
+  /** Who writes through the leader now. */
+  readonly callers: ServerDescription['callers'];
+  /** From the leader, or else the most up-to-date server. Empty unless requested. */
+  readonly queues: ServerDescription['queues'];
+  readonly staleJobTokens: number;
+  /** Number of queues left out of `queues` because of the reporting limit. */
+  readonly omittedQueues: number;
+  /** Whether reads and writes fail until an upgrade completes. */
+  readonly hasUpgradeOutage: boolean;
+  /** What is still on its way from the members as they are to those that are wanted. */
+  readonly changes: readonly string[];
+};
+
+const describeTimeoutMs = 1000;
+
+/** Asks every server for its own view, and joins what they say. */
+export async function viewCluster(
+  client: ClusterClient,
+  options: { readonly wantsQueues?: boolean } = {},
+): Promise<ClusterView> {
+  const legacy: string[] = [];
+  const describeAll = (servers: readonly ServerAddress[]) =>
+    Promise.all(
+      servers.map(({ id }) =>
+        client.describe(id, describeTimeoutMs, options).catch((error: unknown) => {
+          if (isLegacyRejection(error)) legacy.push(id);
+          return undefined;
+        }),
+      ),
+    );
+  const known = client.servers;
+  const answers = await describeAll(known);
+  // The responses can reveal more members, which would otherwise be reported as unreachable.
+  const discovered = client.servers.filter(({ id }) => !known.some(server => server.id === id));
+  answers.push(...(await describeAll(discovered)));
+  const descriptions = answers.flatMap(answer => (answer === undefined ? [] : [answer]));
+  const view = joinViews(client.servers, descriptions);
+  if (view.leader !== undefined || legacy.length === 0) return view;
+  const names = legacy.sort().join(', ');
+  const reason = `the cluster is being upgraded: waiting for ${names}, still running version 0.1`;
+  return { ...view, reason, hasUpgradeOutage: true };
+}
+
+/** A 0.1 server rejects newer clients without stating its version. Only 0.1 uses this wording. */
+const isLegacyRejection = (error: unknown): boolean =>
+  error instanceof ClusterError && error.message.startsWith('this is cluster "');
+
+/** What the servers say together of themselves and each other. */
+export function joinViews(
+  servers: readonly ServerAddress[],
+  descriptions: readonly ServerDescription[],
+): ClusterView {
+  const config = newestConfig(descriptions);
+  const leader = leaderOf(descriptions);
+  const members = servers.map(server => memberView(server, config, descriptions, leader));
+  const freshest = leader ?? descriptions.toSorted((a, b) => appliedIndex(b) - appliedIndex(a))[0];
+  const outage = freshest?.upgradeOutage;
+  return {
+    ...judgeHealth(members, leader?.server),
+    ...(outage === undefined ? {} : { health: 'RED', reason: outage, survives: 0 }),
+    hasUpgradeOutage: outage !== undefined,
+    term: Math.max(0, ...members.map(({ fact }) => fact?.term ?? 0)),
+    leader: leader?.server,
+    commitIndex: Math.max(0, ...members.map(({ fact }) => fact?.commit.index ?? 0)),
+    members,
+    changes: [...changesOf(members), ...openChangesOf(descriptions)],
+    clusterId: config?.clusterId,
+    callers: leader?.callers ?? [],
+    queues: freshest?.queues ?? [],
+    omittedQueues: freshest?.omittedQueues ?? 0,
+    staleJobTokens: freshest?.staleJobTokens ?? 0,
+    foreigners: descriptions.flatMap(({ server, foreigners }) =>
+      foreigners.map(foreigner => ({ ...foreigner, metBy: server })),
+    ),
+  };
+}
+
+const appliedIndex = ({ facts }: ServerDescription): number => facts[0]?.fact.applied ?? 0;
+
+const newestConfig = (descriptions: readonly ServerDescription[]): Config | undefined =>
+  descriptions
+    .flatMap(({ config }) => (config === undefined ? [] : [config]))
+    .sort((a, b) => compareConfigIds(b.id, a.id))[0];
+
+/** One sentence for each member that is not yet what it is to be. */
+const changesOf = (members: readonly MemberView[]): string[] =>
+  members.flatMap(member => {
+    if (member.isLeaving) return [departureOf(member, members)];
+    if (member.standing === 'awaited') return [awaitingOf(member, members)];
+    return member.standing === 'learner' ? [catchUpOf(member, members)] : [];
+  });
+
+function departureOf({ id }: MemberView, members: readonly MemberView[]): string {
+  const arriving = members.filter(
+    ({ standing, isLeaving }) => !isLeaving && (standing === 'awaited' || standing === 'learner'),
+  );
+  if (arriving.length > 0) return `${id} leaves once ${namesOf(arriving)} can vote`;
+  const stayers = members.filter(
+    one => one.standing === 'voter' && !one.isLeaving && !one.isFollowing,
+  );
+  if (stayers.length > 0) return `${id} leaves once ${namesOf(stayers)} can follow again`;
+  return `${id} is leaving`;
+}
+
+function awaitingOf({ id, address, fact }: MemberView, members: readonly MemberView[]): string {
+  const level = Math.max(0, ...members.map(({ commandLevel }) => commandLevel ?? 0));
+  if (fact === undefined || fact.commandLevel >= level) {
+    return `${id} was added: it is awaited at ${address}`;
+  }
+  return (
+    `${id} was added, but its version knows the commands up to level ${fact.commandLevel} only, ` +
+    `and level ${level} is in use: start a newer version there`
+  );
+}
+
+function catchUpOf({ id, fact }: MemberView, members: readonly MemberView[]): string {
+  if (fact?.role === 'fresh') return `${id} has come with another data directory: replace it`;
+  const last = Math.max(0, ...members.map(one => one.fact?.last.index ?? 0));
+  return `${id} catches up: it holds ${fact?.durable.index ?? 0} of ${last} entries`;
+}
+
+const namesOf = (members: readonly MemberView[]): string => members.map(({ id }) => id).join(', ');
+
+/** The reachable server that says so itself, in the newest term. */
+const leaderOf = (descriptions: readonly ServerDescription[]): ServerDescription | undefined =>
+  descriptions
+    .filter(({ facts }) => facts[0]?.fact.role === 'leader')
+    .sort((a, b) => termOf(b) - termOf(a))[0];
+
+const termOf = ({ facts }: ServerDescription): number => facts[0]?.fact.term ?? 0;
+
+/** What files want and have not got; servers that share a file say it together. */
+function openChangesOf(descriptions: readonly ServerDescription[]): string[] {
+  const tellers = new Map<string, string[]>();
+  for (const { server, openChanges } of descriptions) {
+    for (const text of openChanges) tellers.set(text, [...(tellers.get(text) ?? []), server]);
+  }
+  return [...tellers].map(([text, servers]) => `${text} (says ${servers.join(', ')})`);
+}

@@ -1,0 +1,28 @@
+import { mebibyte } from '../../common/types.ts';
+import { type Figure, figureIn } from '../../machines/runtime/metrics.ts';
+
+const warningFraction = 0.8;
+
+export type MemoryStatus = {
+  readonly usedBytes: number;
+  readonly quotaBytes: number;
+  /** At least 80 % of the quota is used. */
+  readonly isNearQuota: boolean;
+};
+
+/** A server's memory usage. Undefined if it is unreachable or the cluster has no quota yet. */
+export function readMemoryStatus(figures: readonly Figure[]): MemoryStatus | undefined {
+  const quotaBytes = figureIn(figures, 'memory', 'quotaBytes');
+  if (quotaBytes === 0) return undefined;
+  const usedBytes = figureIn(figures, 'memory', 'usedBytes');
+  return { usedBytes, quotaBytes, isNearQuota: usedBytes >= warningFraction * quotaBytes };
+}
+
+/** Health warnings about the quota, worded to follow the server's name. */
+export function quotaWarnings(figures: readonly Figure[]): string[] {
+  const status = readMemoryStatus(figures);
+  if (!status?.isNearQuota) return [];
+  const percent = Math.floor((100 * status.usedBytes) / status.quotaBytes);
+  const quota = `the memory quota of ${Math.round(status.quotaBytes / mebibyte)} MiB`;
+  return [`has used ${percent} % of ${quota} (writes that would exceed it are rejected)`];
+}

@@ -1,0 +1,104 @@
+import type { ClientDuplexStream } from '@grpc/grpc-js';
+import { renewed } from '../../common/collections/copy-map.ts';
+import type { NumberedReply__Output as NumberedReply } from '../../transport/generated/gossipraft/NumberedReply.ts';
+import type { QueriesReply__Output as QueriesReply } from '../../transport/generated/gossipraft/QueriesReply.ts';
+import type { QueriesRequest } from '../../transport/generated/gossipraft/QueriesRequest.ts';
+import type { QueryReply__Output as QueryReply } from '../../transport/generated/gossipraft/QueryReply.ts';
+import type { QueryRequest } from '../../transport/generated/gossipraft/QueryRequest.ts';
+import type { NamedCluster } from './cluster-identity.ts';
+import { closedError } from './no-leader-error.ts';
+
+export type Query = Omit<QueryRequest, keyof NamedCluster>;
+type Call = ClientDuplexStream<QueriesRequest, QueriesReply>;
+type Asked = {
+  readonly query: Query;
+  readonly deadlineMs: number;
+  readonly timer: NodeJS.Timeout;
+  resolve(reply: QueryReply): void;
+  reject(error: Error): void;
+};
+
+/**
+ * The queries to one server: those of a turn of the event loop share a message. The stream is
+ * opened by the first one, and by the next one after it was lost.
+ */
+export class QueryStream {
+  readonly #open: () => Call;
+  readonly #cluster: () => NamedCluster;
+  #asked = new Map<number, Asked>();
+  #unsent: number[] = [];
+  #count = 0;
+  #call: Call | undefined;
+  #isClosed = false;
+
+  constructor(open: () => Call, cluster: () => NamedCluster) {
+    this.#open = open;
+    this.#cluster = cluster;
+  }
+
+  /** Rejects with a ServiceError when the stream is lost; with an Error when time runs out. */
+  ask(query: Query, timeoutMs: number): Promise<QueryReply> {
+    if (this.#isClosed) return Promise.reject(closedError());
+    return new Promise((resolve, reject) => {
+      this.#count += 1;
+      const id = this.#count;
+      const expire = (): void => this.#take(id)?.reject(new Error('no answer in time'));
+      const timer = setTimeout(expire, timeoutMs);
+      const deadlineMs = Date.now() + timeoutMs;
+      this.#asked.set(id, { query, deadlineMs, timer, resolve, reject });
+      if (this.#unsent.push(id) === 1) setImmediate(() => this.#send());
+    });
+  }
+
+  close(): void {
+    this.#isClosed = true;
+    const call = this.#call;
+    this.#call = undefined;
+    for (const id of [...this.#asked.keys()]) this.#take(id)?.reject(closedError());
+    call?.cancel();
+  }
+
+  #send(): void {
+    const nowMs = Date.now();
+    const queries = this.#unsent.flatMap(id => {
+      const one = this.#asked.get(id);
+      return one === undefined ? [] : [{ id, leftMs: one.deadlineMs - nowMs, query: one.query }];
+    });
+    this.#unsent = [];
+    if (queries.length === 0) return;
+    this.#call ??= this.#connect();
+    this.#call.write({ queries, ...this.#cluster() });
+  }
+
+  #connect(): Call {
+    const call = this.#open();
+    call.on('data', ({ replies }: QueriesReply) => {
+      for (const reply of replies) this.#settle(reply);
+    });
+    call.on('error', error => this.#lose(call, error));
+    call.on('end', () => this.#lose(call, new Error('the server has ended the stream')));
+    return call;
+  }
+
+  #settle({ id, reply, failure }: NumberedReply): void {
+    const one = this.#take(id);
+    if (reply !== null) one?.resolve(reply);
+    else one?.reject(new Error(failure ?? 'no reply'));
+  }
+
+  #take(id: number): Asked | undefined {
+    const one = this.#asked.get(id);
+    clearTimeout(one?.timer);
+    this.#asked.delete(id);
+    if (this.#asked.size === 0) this.#asked = renewed(this.#asked);
+    return one;
+  }
+
+  /** Whoever waits for an answer on it waits in vain. */
+  #lose(call: Call, error: Error): void {
+    if (this.#call !== call) return;
+    this.#call = undefined;
+    const unsent = new Set(this.#unsent);
+    for (const id of [...this.#asked.keys()]) if (!unsent.has(id)) this.#take(id)?.reject(error);
+  }
+}

@@ -1,0 +1,173 @@
+import type { EventEmitter } from 'node:events';
+import {
+  type ClientDuplexStream,
+  type ClientReadableStream,
+  credentials,
+  type ServiceError,
+  status,
+} from '@grpc/grpc-js';
+import type { Endpoint } from '../../common/addresses.ts';
+import type { MemberChange } from '../../common/types.ts';
+import type { AckEntriesReply__Output as AckReply } from '../../transport/generated/gossipraft/AckEntriesReply.ts';
+import type { BackupRange } from '../../transport/generated/gossipraft/BackupRange.ts';
+import type { BackupReply__Output as BackupReply } from '../../transport/generated/gossipraft/BackupReply.ts';
+import type { ChangeMembersReply__Output as MembersReply } from '../../transport/generated/gossipraft/ChangeMembersReply.ts';
+import type { ClientToServerClient } from '../../transport/generated/gossipraft/ClientToServer.ts';
+import type { DescribeServerReply__Output as DescribeReply } from '../../transport/generated/gossipraft/DescribeServerReply.ts';
+import type { Door } from '../../transport/generated/gossipraft/Door.ts';
+import type { OpenSessionReply__Output as SessionReply } from '../../transport/generated/gossipraft/OpenSessionReply.ts';
+import type { PutEntriesReply__Output as PutReply } from '../../transport/generated/gossipraft/PutEntriesReply.ts';
+import type { PutEntriesRequest } from '../../transport/generated/gossipraft/PutEntriesRequest.ts';
+import type { QueryReply__Output as QueryReply } from '../../transport/generated/gossipraft/QueryReply.ts';
+import type { TransferLeadershipReply__Output as TransferReply } from '../../transport/generated/gossipraft/TransferLeadershipReply.ts';
+import type { WatchReply__Output as WatchReply } from '../../transport/generated/gossipraft/WatchReply.ts';
+import type { WorkReply__Output as WorkReply } from '../../transport/generated/gossipraft/WorkReply.ts';
+import type { WorkRequest } from '../../transport/generated/gossipraft/WorkRequest.ts';
+import { addressOf, channelOptions, streamsMax } from '../../transport/grpc/channel-options.ts';
+import { ClientToServer } from '../../transport/grpc/proto-definitions.ts';
+import { writeMemberChange } from '../../transport/wire/members.ts';
+import type { NamedCluster } from './cluster-identity.ts';
+import { type Query, QueryStream } from './query-stream.ts';
+
+export type ServerAddress = Endpoint & { readonly id: string };
+
+type Callback<Reply> = (error: ServiceError | null, reply?: Reply) => void;
+
+/** A server that knew no stream of queries may have been replaced by a newer one. */
+const singlyMs = 60_000;
+/** Work and backup streams per channel. The rest is reserved for reads and writes. */
+const longStreamsMax = streamsMax / 2;
+
+/** The channel to one server, with its calls as promises. A failed call rejects. */
+export class ServerConnection {
+  readonly id: string;
+  readonly #address: ServerAddress;
+  readonly #client: ClientToServerClient;
+  /** Watches last, and a connection has room for a thousand: nothing else may wait for them. */
+  #watches: ClientToServerClient | undefined;
+  /** The channels that carry work and backup streams, starting with the main channel. */
+  readonly #channels: { readonly client: ClientToServerClient; streamCount: number }[];
+  readonly #cluster: () => NamedCluster;
+  readonly #queries: QueryStream;
+  /** Servers before 0.3 take each query by itself; this one does until then. */
+  #singlyUntilMs = 0;
+
+  constructor(address: ServerAddress, cluster: () => NamedCluster) {
+    this.id = address.id;
+    this.#address = address;
+    this.#cluster = cluster;
+    this.#client = this.#connect();
+    this.#channels = [{ client: this.#client, streamCount: 0 }];
+    this.#queries = new QueryStream(() => this.#client.queries(), cluster);
+  }
+
+  openSession(nonce: string, timeoutMs: number): Promise<SessionReply> {
+    const request = { ...this.#cluster(), nonce };
+    return this.#call(timeoutMs, (options, done) =>
+      this.#client.openSession(request, options, done),
+    );
+  }
+
+  async query(query: Query, timeoutMs: number): Promise<QueryReply> {
+    if (performance.now() >= this.#singlyUntilMs) {
+      try {
+        return await this.#queries.ask(query, timeoutMs);
+      } catch (error) {
+        if ((error as Partial<ServiceError>).code !== status.UNIMPLEMENTED) throw error;
+        this.#singlyUntilMs = performance.now() + singlyMs;
+      }
+    }
+    const request = { ...this.#cluster(), ...query };
+    return this.#call(timeoutMs, (options, done) => this.#client.query(request, options, done));
+  }
+
+  transferLeadership(to: string | undefined, timeoutMs: number): Promise<TransferReply> {
+    const request = { ...this.#cluster(), ...(to === undefined ? {} : { to }) };
+    return this.#call(timeoutMs, (options, done) =>
+      this.#client.transferLeadership(request, options, done),
+    );
+  }
+
+  changeMembers(changes: readonly MemberChange[], timeoutMs: number): Promise<MembersReply> {
+    const request = { ...this.#cluster(), changes: changes.map(writeMemberChange) };
+    return this.#call(timeoutMs, (options, done) =>
+      this.#client.changeMembers(request, options, done),
+    );
+  }
+
+  watch(machine: string, filter: Buffer, after?: number): ClientReadableStream<WatchReply> {
+    this.#watches ??= this.#connect();
+    const start = after === undefined ? {} : { after };
+    return this.#watches.watch({ ...this.#cluster(), machine, filter, ...start });
+  }
+
+  describe(
+    timeoutMs: number,
+    { wantsQueues = false, isBrief = false, leadsWithinMs = 0 } = {},
+  ): Promise<DescribeReply> {
+    const request = { ...this.#cluster(), wantsQueues, isBrief, leadsWithinMs };
+    return this.#call(timeoutMs, (options, done) =>
+      this.#client.describeServer(request, options, done),
+    );
+  }
+
+  /** `door` is where people reach us. */
+  openAcks(sessionId: number, door?: Door): ClientReadableStream<AckReply> {
+    return this.#client.ackEntries({ ...this.#cluster(), sessionId, door: door ?? null });
+  }
+
+  /** All of it, at the leader; with a range, only these posted objects. */
+  backup(range?: BackupRange): ClientReadableStream<BackupReply> {
+    return this.#openLongStream(client =>
+      client.backup({ ...this.#cluster(), range: range ?? null }),
+    );
+  }
+
+  openPuts(): ClientDuplexStream<PutEntriesRequest, PutReply> {
+    return this.#client.putEntries();
+  }
+
+  openWork(): ClientDuplexStream<WorkRequest, WorkReply> {
+    return this.#openLongStream(client => client.work());
+  }
+
+  close(): void {
+    this.#queries.close();
+    for (const { client } of this.#channels) client.close();
+    this.#watches?.close();
+  }
+
+  /** Adds a channel when all are full, because HTTP/2 would queue the stream without an error. */
+  #openLongStream<Stream extends EventEmitter>(
+    open: (client: ClientToServerClient) => Stream,
+  ): Stream {
+    const free = this.#channels.find(({ streamCount }) => streamCount < longStreamsMax);
+    const channel = free ?? { client: this.#connect(), streamCount: 0 };
+    if (free === undefined) this.#channels.push(channel);
+    const stream = open(channel.client);
+    channel.streamCount += 1;
+    return stream.once('status', () => {
+      channel.streamCount -= 1;
+    });
+  }
+
+  #connect(): ClientToServerClient {
+    return new ClientToServer(
+      addressOf(this.#address),
+      credentials.createInsecure(),
+      channelOptions,
+    );
+  }
+
+  #call<Reply>(
+    timeoutMs: number,
+    start: (options: { deadline: number }, done: Callback<Reply>) => void,
+  ): Promise<Reply> {
+    return new Promise((resolve, reject) => {
+      start({ deadline: Date.now() + timeoutMs }, (error, reply) => {
+        if (error !== null || reply === undefined) reject(error ?? new Error('no reply'));
+        else resolve(reply);
+      });
+    });
+  }
+}

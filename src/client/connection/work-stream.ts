@@ -1,0 +1,120 @@
+import type { ClientDuplexStream } from '@grpc/grpc-js';
+import type { WorkReply__Output as WorkReply } from '../../transport/generated/gossipraft/WorkReply.ts';
+import type { WorkRequest } from '../../transport/generated/gossipraft/WorkRequest.ts';
+import type { LeaderFinder } from './leader-finder.ts';
+import type { ServerDirectory } from './server-directory.ts';
+
+export type WorkWord = Pick<WorkRequest, 'want' | 'settle'>;
+export type WorkListener = {
+  /** A leader listens, which knows nothing of who waits here: it is told anew. */
+  opened(): void;
+  replied(id: string, jobs: Uint8Array | undefined): void;
+};
+
+const retryMs = 50;
+/** A leader speaks every second. */
+const silenceMs = 3500;
+
+type Call = ClientDuplexStream<WorkRequest, WorkReply>;
+
+/** The stream on which workers get their jobs: always to whoever leads, until it is closed. */
+export class WorkStream {
+  readonly #directory: ServerDirectory;
+  readonly #finder: LeaderFinder;
+  readonly #listener: WorkListener;
+  /** Whom to ask next, once. */
+  #successor: string | undefined;
+  #call: Call | undefined;
+  #isOpen = false;
+  #isClosed = false;
+  #timer: NodeJS.Timeout | undefined;
+
+  /** `leader` is the one that others here know, if they do. */
+  constructor(
+    {
+      directory,
+      finder,
+      leader,
+    }: {
+      readonly directory: ServerDirectory;
+      readonly finder: LeaderFinder;
+      readonly leader: string | undefined;
+    },
+    listener: WorkListener,
+  ) {
+    this.#directory = directory;
+    this.#finder = finder;
+    this.#successor = leader;
+    this.#listener = listener;
+    directory.keep(this);
+    this.#connect().catch(() => this.#retry());
+  }
+
+  /** What is said while nobody listens is lost. */
+  send(word: WorkWord): void {
+    if (this.#isOpen) this.#call?.write({ ...this.#directory.cluster, ...word });
+  }
+
+  close(): void {
+    this.#isClosed = true;
+    this.#directory.forget(this);
+    this.#leave();
+  }
+
+  async #connect(): Promise<void> {
+    await this.#directory.identify();
+    const successor = this.#successor;
+    this.#successor = undefined;
+    const connection = await this.#finder.find(successor);
+    if (connection === undefined || this.#isClosed) return;
+    const call = connection.openWork();
+    this.#call = call;
+    const lost = (): void => {
+      if (this.#call === call) this.#retry();
+    };
+    call.on('data', (reply: WorkReply) => {
+      if (this.#call === call) this.#hear(reply);
+    });
+    call.on('error', lost);
+    call.on('end', lost);
+    // A greeting, which a leader answers: it says which cluster is meant.
+    call.write({ ...this.#directory.cluster });
+    this.#guard();
+  }
+
+  #hear({ id, jobs, ended }: WorkReply): void {
+    if (ended !== null) {
+      this.#successor = ended.leader;
+      this.#retry();
+      return;
+    }
+    this.#guard();
+    if (!this.#isOpen) {
+      this.#isOpen = true;
+      this.#listener.opened();
+    }
+    if (id !== '') this.#listener.replied(id, jobs);
+  }
+
+  #guard(): void {
+    clearTimeout(this.#timer);
+    this.#timer = setTimeout(() => this.#retry(), silenceMs);
+  }
+
+  #leave(): void {
+    clearTimeout(this.#timer);
+    this.#isOpen = false;
+    const call = this.#call;
+    this.#call = undefined;
+    call?.on('error', () => undefined);
+    call?.cancel();
+  }
+
+  #retry(): void {
+    this.#leave();
+    if (this.#isClosed) return;
+    this.#timer = setTimeout(() => {
+      this.#connect().catch(() => this.#retry());
+    }, retryMs);
+  }
+}

@@ -1,0 +1,24 @@
+import type { LoadedConfiguration } from '../config/load-configuration.ts';
+import { ClusterClient, type ClusterClientOptions, uncheckedClient } from './cluster-client.ts';
+import type { ServerAddress } from './connection/server-connection.ts';
+
+/** The servers as the configuration file lists them. */
+export const serversOf = ({ nodes }: LoadedConfiguration): ServerAddress[] =>
+  Object.entries(nodes).map(([id, { host, port }]) => ({ id, host, port }));
+
+/** A client of the cluster that a configuration file describes. */
+export const checkedClientOf = (
+  configuration: LoadedConfiguration,
+  { connectsAtOnce }: Pick<ClusterClientOptions, 'connectsAtOnce'>,
+): ClusterClient =>
+  new ClusterClient({
+    connectsAtOnce,
+    clusterName: configuration.clusterName,
+    servers: serversOf(configuration),
+    pendingMaxBytes: configuration.limits.uncommittedMaxBytes,
+    stallMs: configuration.timing.electionMs,
+  });
+
+/** The same without argument checks, for code in this package. */
+export const clientOf: typeof checkedClientOf = (configuration, options) =>
+  uncheckedClient(checkedClientOf(configuration, options));

@@ -1,0 +1,50 @@
+import type { z } from 'zod';
+import type { ByteString } from '../../common/codec/byte-string.ts';
+import * as unchecked from '../../common/codec/byte-string.ts';
+import { byteString, bytes } from '../../common/codec/codecs.ts';
+import { assertArgument, optionsSchema, stringSchema } from '../../common/errors/arguments.ts';
+import { type KeyRangeQuery, keyRange as uncheckedKeyRange } from '../../machines/kv/key-range.ts';
+import { codecSchema, integerSchema } from '../arguments/codec-schema.ts';
+import { rangeQueryFields } from '../arguments/key-arguments.ts';
+
+/* The key and value helpers that the SDK exports, with argument checks. */
+
+const bytesSchema = codecSchema(bytes());
+const byteStringSchema = codecSchema(byteString());
+const rangeSchema = optionsSchema(
+  { ...rangeQueryFields, limit: integerSchema(1) },
+  { prefix: 'pass { start: prefix, end: endOfPrefix(prefix) }' },
+);
+
+function checked<Value>(call: string, schema: z.ZodType, value: Value): Value {
+  assertArgument(call, 'the argument', schema, value);
+  return value;
+}
+
+/** Converts bytes to a ByteString. */
+export const byteStringOf = (bytes: Uint8Array): ByteString =>
+  unchecked.byteStringOf(checked('byteStringOf', bytesSchema, bytes));
+
+/** Converts a ByteString to bytes. */
+export const bytesOf = (text: ByteString): Buffer =>
+  unchecked.bytesOf(checked('bytesOf', byteStringSchema, text));
+
+/** Encodes a string as UTF-8. */
+export const utf8BytesOf = (text: string): ByteString =>
+  unchecked.utf8BytesOf(checked('utf8BytesOf', stringSchema, text));
+
+/** The exclusive end of the range that contains only `key`. */
+export const endOfKey = (key: ByteString): ByteString =>
+  unchecked.endOfKey(checked('endOfKey', byteStringSchema, key));
+
+/** The exclusive end of the range of keys with `prefix`; empty if the range is unbounded. */
+export const endOfPrefix = (prefix: ByteString): ByteString =>
+  unchecked.endOfPrefix(checked('endOfPrefix', byteStringSchema, prefix));
+
+/** Builds a `keys.range` query. Defaults: all keys, current revision, with values, ascending. */
+export const keyRange = (
+  wanted: Partial<KeyRangeQuery> & Pick<KeyRangeQuery, 'limit'>,
+): KeyRangeQuery => {
+  assertArgument('keyRange', 'options', rangeSchema, wanted);
+  return uncheckedKeyRange(wanted);
+};

@@ -1,0 +1,45 @@
+import { encodeFilter } from '../../machines/runtime/query.ts';
+import type { WatchName } from '../../machines/runtime/registry.ts';
+import type { ServerDirectory } from '../connection/server-directory.ts';
+import { WatchMultiplexer } from './watch-multiplexer.ts';
+import { GrpcWatchStream, type WatchControl, type WatchSpec } from './watch-stream.ts';
+
+export type WatchOptions<Name extends WatchName> = WatchSpec<Name> & {
+  readonly directory: ServerDirectory;
+};
+
+/** A watch that delivers each change once and in order, and fails over between servers. */
+export class ClusterWatch<Name extends WatchName> {
+  readonly #control: WatchControl;
+
+  constructor({ directory, ...spec }: WatchOptions<Name>) {
+    // A shared stream never encodes this filter, so check it here.
+    encodeFilter(spec.machine, spec.filter);
+    this.#control = getMultiplexer(directory).open(spec);
+  }
+
+  close(): void {
+    this.#control.close();
+  }
+
+  /** Stops delivery. `resume` continues after the last delivered revision. */
+  pause(): void {
+    this.#control.pause();
+  }
+
+  resume(): void {
+    this.#control.resume();
+  }
+}
+
+const multiplexers = new WeakMap<ServerDirectory, WatchMultiplexer>();
+
+/** Returns the multiplexer for the directory's connections. It is closed with the directory. */
+function getMultiplexer(directory: ServerDirectory): WatchMultiplexer {
+  const existing = multiplexers.get(directory);
+  if (existing !== undefined) return existing;
+  const multiplexer = new WatchMultiplexer(spec => new GrpcWatchStream({ ...spec, directory }));
+  multiplexers.set(directory, multiplexer);
+  directory.keep(multiplexer);
+  return multiplexer;
+}

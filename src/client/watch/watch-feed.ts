@@ -1,0 +1,138 @@
+import type { WatchChange, WatchName } from '../../machines/runtime/registry.ts';
+import { PrefixIndex } from './prefix-index.ts';
+import type { WatchRouting } from './watch-routing.ts';
+import type { WatchSpec } from './watch-stream.ts';
+
+type AnyChange = WatchChange<WatchName>;
+
+export type FeedSubscriber = {
+  readonly spec: WatchSpec<WatchName>;
+  /** Every matching change up to this revision has been delivered. */
+  through: number;
+};
+
+/** Idle subscribers get progress reports in turn, so the cost does not grow with their number. */
+const progressBatchMax = 1000;
+
+/**
+ * Distributes the changes of one unfiltered stream to its subscribers. Recent changes are buffered,
+ * so that a subscriber that is slightly behind can join without a gap.
+ */
+export class WatchFeed {
+  readonly #routing: WatchRouting<WatchName>;
+  readonly #bufferMaxBytes: number;
+  /** Ordered by their last progress report, oldest first. */
+  readonly #subscribers = new Set<FeedSubscriber>();
+  readonly #index = new PrefixIndex<FeedSubscriber>();
+  #buffer: AnyChange[] = [];
+  #bufferBytes = 0;
+  /** The buffer has every change after this revision. */
+  #bufferedAfter: number;
+  #through: number;
+
+  constructor(routing: WatchRouting<WatchName>, after: number, bufferMaxBytes: number) {
+    this.#routing = routing;
+    this.#bufferMaxBytes = bufferMaxBytes;
+    this.#bufferedAfter = after;
+    this.#through = after;
+  }
+
+  canJoin({ through }: FeedSubscriber): boolean {
+    return this.#bufferedAfter <= through;
+  }
+
+  has(subscriber: FeedSubscriber): boolean {
+    return this.#subscribers.has(subscriber);
+  }
+
+  /** Adds the subscriber and delivers the buffered changes it missed. Requires `canJoin`. */
+  join(subscriber: FeedSubscriber): void {
+    this.#subscribers.add(subscriber);
+    this.#index.add(this.#routing.topicPrefix(subscriber.spec.filter), subscriber);
+    const lastSeen = this.#buffer.findLastIndex(change => !this.#isNew(subscriber, change));
+    const missed = this.#buffer.slice(lastSeen + 1).filter(one => this.#wants(subscriber, one));
+    deliver(subscriber, missed, this.#through);
+  }
+
+  leave(subscriber: FeedSubscriber): void {
+    if (!this.#subscribers.delete(subscriber)) return;
+    this.#index.delete(this.#routing.topicPrefix(subscriber.spec.filter), subscriber);
+    // Otherwise an idle subscriber could resume at a revision that is already compacted.
+    subscriber.through = Math.max(subscriber.through, this.#through);
+  }
+
+  publish(changes: readonly AnyChange[], through: number): void {
+    for (const [subscriber, batch] of this.#route(changes)) {
+      // An earlier callback may have closed or paused this subscriber.
+      if (this.has(subscriber)) deliver(subscriber, batch, through);
+    }
+    // Advance only now: a subscriber that leaves during the loop has not seen these changes.
+    this.#through = through;
+    this.#append(changes);
+  }
+
+  /** Reports the current revision to the next batch of subscribers. */
+  reportProgress(): void {
+    for (const subscriber of [...this.#subscribers].slice(0, progressBatchMax)) {
+      if (!this.#subscribers.delete(subscriber)) continue;
+      this.#subscribers.add(subscriber);
+      deliver(subscriber, [], this.#through);
+    }
+  }
+
+  #route(changes: readonly AnyChange[]): Map<FeedSubscriber, AnyChange[]> {
+    const batches = new Map<FeedSubscriber, AnyChange[]>();
+    for (const change of changes) {
+      for (const subscriber of this.#index.find(this.#routing.topics(change))) {
+        if (!this.#wants(subscriber, change)) continue;
+        const batch = batches.get(subscriber);
+        if (batch === undefined) batches.set(subscriber, [change]);
+        else batch.push(change);
+      }
+    }
+    return batches;
+  }
+
+  #wants(subscriber: FeedSubscriber, change: AnyChange): boolean {
+    return this.#isNew(subscriber, change) && this.#routing.matches(subscriber.spec.filter, change);
+  }
+
+  #isNew(subscriber: FeedSubscriber, change: AnyChange): boolean {
+    return this.#routing.revision(change) > subscriber.through;
+  }
+
+  #append(changes: readonly AnyChange[]): void {
+    for (const change of changes) {
+      this.#buffer.push(change);
+      this.#bufferBytes += this.#routing.sizeBytes(change);
+    }
+    if (this.#bufferBytes <= this.#bufferMaxBytes) return;
+    // Drop half at once to amortize the copy.
+    let dropped = 0;
+    for (const change of this.#buffer) {
+      if (this.#bufferBytes <= this.#bufferMaxBytes / 2) break;
+      dropped += 1;
+      this.#bufferBytes -= this.#routing.sizeBytes(change);
+      this.#bufferedAfter = this.#routing.revision(change);
+    }
+    this.#buffer = this.#buffer.slice(dropped);
+  }
+}
+
+/** Passes changes to a subscriber, unless it is already at or past `through`. */
+export function deliver(
+  subscriber: FeedSubscriber,
+  changes: readonly AnyChange[],
+  through: number,
+): void {
+  if (through <= subscriber.through) return;
+  subscriber.through = through;
+  try {
+    subscriber.spec.onChanges(changes, through);
+  } catch (error) {
+    // Rethrow later, so that one failing callback cannot make other subscribers miss changes.
+    queueMicrotask(() => {
+      throw error;
+    });
+  }
+}

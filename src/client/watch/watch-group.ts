@@ -1,0 +1,149 @@
+import { ClusterError } from '../../common/errors/cluster-error.ts';
+import type { WatchName } from '../../machines/runtime/registry.ts';
+import { deliver, type FeedSubscriber, WatchFeed } from './watch-feed.ts';
+import { watchRouting } from './watch-routing.ts';
+import type { OpenWatchStream, WatchControl, WatchSpec } from './watch-stream.ts';
+
+export type WatchGroupLimits = {
+  readonly bufferMaxBytes: number;
+  /** Watches that replay history at the same time, each on a stream of its own. */
+  readonly catchUpsMax: number;
+  /** Watches that wait for a replay are ended if none starts for this long. */
+  readonly catchUpStallMs: number;
+};
+
+type Source = Pick<WatchSpec<WatchName>, 'machine' | 'filter'>;
+
+const progressIntervalMs = 1000;
+
+/**
+ * Serves many watches from one stream, which is open while the group has members. A watch that
+ * starts before the feed's buffer first catches up on a filtered stream of its own.
+ */
+export class WatchGroup {
+  readonly #openStream: OpenWatchStream;
+  readonly #source: Source;
+  readonly #limits: WatchGroupLimits;
+  readonly #members = new Set<FeedSubscriber>();
+  readonly #catchUps = new Map<FeedSubscriber, WatchControl>();
+  readonly #waiting = new Set<FeedSubscriber>();
+  #stream: WatchControl | undefined;
+  /** Undefined until the server has sent the revision at which the stream starts. */
+  #feed: WatchFeed | undefined;
+  #progressTimer: NodeJS.Timeout | undefined;
+  #stallTimer: NodeJS.Timeout | undefined;
+
+  constructor(openStream: OpenWatchStream, source: Source, limits: WatchGroupLimits) {
+    this.#openStream = openStream;
+    this.#source = source;
+    this.#limits = limits;
+  }
+
+  add(member: FeedSubscriber): void {
+    this.#members.add(member);
+    if (this.#stream === undefined) this.#start();
+    // Callbacks must not run before the caller has its handle, or in the middle of a publish.
+    queueMicrotask(() => this.#attach(member));
+  }
+
+  remove(member: FeedSubscriber): void {
+    this.#members.delete(member);
+    this.#feed?.leave(member);
+    this.#stopCatchUp(member);
+    if (this.#members.size === 0) this.#stop();
+  }
+
+  #start(): void {
+    this.#stream = this.#openStream({
+      ...this.#source,
+      after: undefined,
+      onChanges: (changes, through) => {
+        if (this.#feed === undefined) this.#createFeed(through);
+        else this.#feed.publish(changes, through);
+      },
+      onEnd: error => this.#recover(error),
+    });
+  }
+
+  #createFeed(after: number): void {
+    const routing = watchRouting[this.#source.machine];
+    const feed = new WatchFeed(routing, after, this.#limits.bufferMaxBytes);
+    this.#feed = feed;
+    this.#progressTimer = setInterval(() => feed.reportProgress(), progressIntervalMs).unref();
+    for (const member of [...this.#members]) this.#attach(member);
+  }
+
+  #stop(): void {
+    for (const member of this.#members) this.#feed?.leave(member);
+    clearInterval(this.#progressTimer);
+    this.#stream?.close();
+    this.#stream = undefined;
+    this.#feed = undefined;
+  }
+
+  /** A revision that is compacted or too large for the shared stream may not affect every watch. */
+  #recover(error: ClusterError): void {
+    const hadStarted = this.#feed !== undefined;
+    this.#stop();
+    if (hadStarted) this.#start();
+    else for (const member of [...this.#members]) this.#end(member, error);
+  }
+
+  #attach(member: FeedSubscriber): void {
+    const feed = this.#feed;
+    if (feed === undefined || feed.has(member) || !this.#members.has(member)) return;
+    if (feed.canJoin(member)) {
+      this.#stopCatchUp(member);
+      feed.join(member);
+    } else if (!this.#catchUps.has(member)) {
+      this.#waiting.add(member);
+      this.#startCatchUps();
+    }
+  }
+
+  #startCatchUps(): void {
+    for (const member of this.#waiting) {
+      if (this.#catchUps.size >= this.#limits.catchUpsMax) {
+        this.#stallTimer ??= setTimeout(() => this.#endWaiting(), this.#limits.catchUpStallMs);
+        return;
+      }
+      this.#waiting.delete(member);
+      this.#stallTimer?.refresh();
+      const stream = this.#openStream({
+        ...member.spec,
+        after: member.through,
+        onChanges: (changes, through) => {
+          deliver(member, changes, through);
+          this.#attach(member);
+        },
+        onEnd: error => this.#end(member, error),
+      });
+      this.#catchUps.set(member, stream);
+    }
+    clearTimeout(this.#stallTimer);
+    this.#stallTimer = undefined;
+  }
+
+  #stopCatchUp(member: FeedSubscriber): void {
+    this.#waiting.delete(member);
+    this.#catchUps.get(member)?.close();
+    this.#catchUps.delete(member);
+    this.#startCatchUps();
+  }
+
+  #endWaiting(): void {
+    const { catchUpsMax, catchUpStallMs } = this.#limits;
+    const error = new ClusterError(
+      'overloaded',
+      `${catchUpsMax} other watches have been replaying history for ${catchUpStallMs} ms; ` +
+        'open this watch again later',
+    );
+    for (const member of [...this.#waiting]) this.#end(member, error);
+  }
+
+  #end(member: FeedSubscriber, error: ClusterError): void {
+    if (!this.#members.has(member)) return;
+    this.remove(member);
+    member.spec.onEnd(error);
+  }
+}

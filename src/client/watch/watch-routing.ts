@@ -1,0 +1,60 @@
+import { type ByteString, endOfPrefix } from '../../common/codec/byte-string.ts';
+import { idOf } from '../../machines/jobs/job.ts';
+import { isWithin, type KeyBounds, rangeOf } from '../../machines/kv/reserved.ts';
+import type { WatchChange, WatchFilter, WatchName } from '../../machines/runtime/registry.ts';
+
+/** Describes how to distribute the changes of one state machine from a shared stream. */
+export type WatchRouting<Name extends WatchName> = {
+  /** Returns the filter of the shared stream that can serve this filter. */
+  widen(filter: WatchFilter<Name>): WatchFilter<Name>;
+  /** Every change that matches the filter has a topic with this prefix. */
+  topicPrefix(filter: WatchFilter<Name>): string;
+  topics(change: WatchChange<Name>): readonly string[];
+  /** Must agree with the filtering in the state machine's `changes` rule. */
+  matches(filter: WatchFilter<Name>, change: WatchChange<Name>): boolean;
+  revision(change: WatchChange<Name>): number;
+  /** Approximate size in memory. */
+  sizeBytes(change: WatchChange<Name>): number;
+};
+
+const changeOverheadBytes = 300;
+/** Includes the reserved keys, which hold locks. */
+const allKeys: KeyBounds = { start: '\0' as ByteString, end: '' as ByteString };
+
+export const watchRouting: { readonly [Name in WatchName]: WatchRouting<Name> } = {
+  keys: {
+    widen: ({ withPrevious }) => ({ ...allKeys, puts: true, deletes: true, withPrevious }),
+    topicPrefix: findCommonPrefix,
+    topics: ({ key }) => [key],
+    matches: (filter, { key, item }) =>
+      (item === undefined ? filter.deletes : filter.puts) && isWithin(rangeOf(filter), key),
+    revision: ({ revision }) => revision,
+    sizeBytes: ({ key, item, previous }) =>
+      changeOverheadBytes + key.length + (item?.bytes ?? 0) + (previous?.bytes ?? 0),
+  },
+  jobs: {
+    widen: () => ({ queue: undefined, id: undefined }),
+    topicPrefix: ({ queue = '', id }) => (id === undefined ? `queue:${queue}` : `id:${id}`),
+    topics: job => [`queue:${job.queue}`, `id:${idOf(job)}`],
+    matches: ({ queue, id }, job) =>
+      (queue === undefined || queue === job.queue) && (id === undefined || id === idOf(job)),
+    revision: ({ place }) => place,
+    sizeBytes: () => changeOverheadBytes,
+  },
+  services: {
+    widen: () => ({}),
+    topicPrefix: () => '',
+    topics: () => [''],
+    matches: () => true,
+    revision: ({ changes }) => changes,
+    sizeBytes: () => changeOverheadBytes,
+  },
+};
+
+/** Returns a prefix of all keys in the range. */
+function findCommonPrefix({ start, end }: KeyBounds): string {
+  if (end === endOfPrefix(start)) return start;
+  let length = 0;
+  while (length < start.length && start[length] === end[length]) length += 1;
+  return start.slice(0, length);
+}

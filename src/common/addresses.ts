@@ -1,0 +1,100 @@
+import { isIPv6, SocketAddress } from 'node:net';
+import type { NodeId } from './types.ts';
+
+/** Where a program listens. */
+export type Endpoint = { readonly host: string; readonly port: number };
+/** Where a server is. */
+export type PeerAddress = Endpoint & { readonly id: NodeId };
+
+const addressMaxLength = 256;
+
+export const hostRule = 'expected a host name or an IP address, without a scheme or port';
+
+/**
+ * Encodes an address for storage and for peers. IPv6 hosts have no brackets here, because releases
+ * up to 0.3 cannot parse them. Use `formatAddress` for output and URLs.
+ */
+export const addressText = ({ host, port }: Endpoint): string => `${host}:${port}`;
+
+/** Formats an address as `host:port` or `[IPv6]:port`. */
+export const formatAddress = ({ host, port }: Endpoint): string =>
+  isIPv6(host) ? `[${host}]:${port}` : `${host}:${port}`;
+
+/** Parses a host name or IP address and removes IPv6 brackets. Returns undefined if invalid. */
+export function parseHost(text: string): string | undefined {
+  const bare = text.replace(/^\[(.*)\]$/, '$1');
+  if (isIPv6(bare)) return bare;
+  return /^[\p{L}\p{N}_.-]{1,253}$/u.test(text) ? text : undefined;
+}
+
+/**
+ * Splits `host:port`, `[IPv6]:port`, `IPv6:port` or `:port` (localhost), each with an optional
+ * `http://`. Validate user input with `problemOfAddress` first.
+ */
+export function parseAddress(text: string): Endpoint {
+  const [, host = text, port] = /^(?:http:\/\/)?(.*):(\d+)\/?$/i.exec(text) ?? [];
+  return { host: host === '' ? 'localhost' : (parseHost(host) ?? host), port: Number(port) };
+}
+
+/** Why the text is no address; undefined when it is one. */
+export function problemOfAddress(text: string): string | undefined {
+  const { host, port } = parseAddress(text);
+  const isAddress = parseHost(host) !== undefined && port >= 1 && port <= 65_535;
+  if (isAddress && text.length <= addressMaxLength) return undefined;
+  return `expected an address like "localhost:50054", got ${JSON.stringify(text.slice(0, 64))}`;
+}
+
+/** Converts any valid address to its stored form. Returns invalid input unchanged. */
+export const normalizeAddress = (text: string): string =>
+  problemOfAddress(text) === undefined ? addressText(parseAddress(text)) : text;
+
+/**
+ * Parses the location of a gateway: any address, or an HTTP(S) URL with an optional path prefix.
+ * Returns a base URL without a trailing slash, or undefined if the input is invalid.
+ */
+export function parseGatewayUrl(text: string): string | undefined {
+  const full = problemOfAddress(text) === undefined ? formatUrl(parseAddress(text)) : text;
+  if (!/^https?:\/\//i.test(full) || !URL.canParse(full)) return undefined;
+  const { origin, pathname, username, password, search, hash } = new URL(full);
+  if (username || password || search || hash) return undefined;
+  return `${origin}${pathname.replace(/\/$/, '')}`;
+}
+
+/** Formats the URL at which a client reaches an HTTP listener. */
+export const formatUrl = ({ host, port }: Endpoint): string =>
+  `http://${formatAddress({ host: connectableHost(host), port })}`;
+
+/** Returns one spelling per host, for comparisons. Does not resolve names. */
+export const canonicalHost = (host: string): string =>
+  isIPv6(host) && !host.includes('%')
+    ? new SocketAddress({ address: host, family: 'ipv6' }).address
+    : hostName(host.toLowerCase());
+
+export const isSameEndpoint = (a: Endpoint, b: Endpoint): boolean =>
+  a.port === b.port && canonicalHost(a.host) === canonicalHost(b.host);
+
+/** Whether only programs of the same machine reach it. */
+export const isLoopback = (host: string): boolean =>
+  /^(?:::1|127(?:\.\d{1,3}){3})$/.test(canonicalHost(host));
+
+/** Whether a listener on this host accepts connections on all interfaces. */
+export const isWildcard = (host: string): boolean =>
+  ['0.0.0.0', '::'].includes(canonicalHost(host));
+
+/** As a destination, a wildcard means this machine. */
+function connectableHost(host: string): string {
+  if (!isWildcard(host)) return host;
+  return isIPv6(host) ? '::1' : '127.0.0.1';
+}
+
+/**
+ * Where a member is. As a configuration file lists it, for the way may look different from each
+ * place; but as the cluster knows it when it has moved, or when the file does not list it.
+ */
+export const placeOf = (
+  { address, hasMoved }: { readonly address: string; readonly hasMoved: boolean },
+  listed: Endpoint | undefined,
+): Endpoint => (hasMoved || listed === undefined ? parseAddress(address) : listed);
+
+/** `localhost` would be two addresses, and another program may listen on the other one. */
+export const hostName = (host: string): string => (host === 'localhost' ? '127.0.0.1' : host);

@@ -1,0 +1,65 @@
+import { z } from 'zod';
+import { timerMaxMs } from '../types.ts';
+import { nearestName } from './did-you-mean.ts';
+import { checkedBy, shown } from './validation-message.ts';
+
+/** An SDK call received an invalid argument or option. The call had no effect. */
+export class InvalidArgumentError extends TypeError {
+  override readonly name = 'InvalidArgumentError';
+  readonly code = 'invalidArgument';
+  readonly outcome = 'rejected';
+}
+
+/** Throws an InvalidArgumentError unless `value`, the argument `name` of `call`, fits `schema`. */
+export function assertArgument(
+  call: string,
+  name: string,
+  schema: z.ZodType,
+  value: unknown,
+): void {
+  if (schema.safeParse(value).success) return;
+  const placeOf = (path: string): string => (path === '' ? name : `${name}.${path}`);
+  const checked = checkedBy(schema, value, { placeOf, noun: 'option' });
+  if (checked.type === 'wrong') throw new InvalidArgumentError(`${call}: ${checked.problem}`);
+}
+
+/**
+ * The schema of an options object that rejects unknown options. `advice` maps options known from
+ * other libraries to what to do instead.
+ */
+export function optionsSchema<Fields extends z.ZodRawShape>(
+  fields: Fields,
+  advice: Readonly<Record<string, string>> = {},
+) {
+  const known = Object.keys(fields);
+  return z.strictObject(fields, {
+    error: issue => {
+      if (issue.code !== 'unrecognized_keys') return `expected an object { ${known.join(', ')} }`;
+      const [name = ''] = issue.keys;
+      const hint = Object.hasOwn(advice, name) ? advice[name] : suggestName(name, known);
+      return `unknown option ${shown(name)}; ${hint}`;
+    },
+  });
+}
+
+/** Names the nearest valid name (`ttlMs` for `ttl`), or all of them if none is close. */
+export function suggestName(name: string, known: readonly string[]): string {
+  const part = name.toLowerCase().replaceAll(/[_-]/g, '');
+  const nearest =
+    nearestName(name, known) ??
+    known.find(other => part.length > 2 && other.toLowerCase().includes(part));
+  if (nearest !== undefined) return `did you mean "${nearest}"?`;
+  return known.length === 0 ? 'expected none' : `expected one of ${known.join(', ')}`;
+}
+
+export const stringSchema = z.string({ error: 'expected a string' });
+
+export const functionSchema = z.custom(value => typeof value === 'function', {
+  error: 'expected a function',
+});
+
+/** A duration that a Node.js timer can represent; a longer timer would fire immediately. */
+export const timeoutSchema = z
+  .number({ error: `expected milliseconds from 0 to ${timerMaxMs}` })
+  .min(0)
+  .max(timerMaxMs);

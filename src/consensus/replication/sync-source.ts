@@ -1,0 +1,202 @@
+import type { SourceReason } from '../../common/events/cluster-event.ts';
+import { lastPosition } from '../state/log.ts';
+import { comparePositions } from '../state/position.ts';
+import { isMember } from '../state/quorum.ts';
+import { isLinkUp, linkTimeoutMs, type Replica } from '../state/replica.ts';
+import { type Turn, tell } from '../state/step-context.ts';
+import { later } from '../state/time.ts';
+import type { Fact, MonotonicMs, NodeId } from '../state/types.ts';
+import { expectEntries, patienceMs } from './pull-timeout.ts';
+
+/*
+ * Which server to pull from. The choice informs liveness and cost only: whatever source is chosen,
+ * log matching decides what is appended. After MongoDB's rules, with the path of the source in
+ * every batch instead of guesses about cycles.
+ */
+
+/**
+ * A detour must promise to be better by this much, and not more often than that. On a busy machine
+ * answers differ by many milliseconds: by less, all followers leave the leader for each other.
+ */
+const hysteresisMs = 20;
+const hysteresisFraction = 0.3;
+const changeIntervalMs = 5000;
+/** What a hop, a crowded source, and not being the leader cost in the comparison. */
+const hopCostMs = 2;
+const pullerCostMs = 1;
+const freePullers = 4;
+const leaderBonusMs = 20;
+const tooDeepCostMs = 1000;
+
+export type Choice = { readonly source: NodeId; readonly reason: SourceReason };
+
+export const mayPull = (replica: Replica): boolean =>
+  (replica.role === 'follower' || replica.role === 'preCandidate') &&
+  replica.pulling.fetchingFrom === undefined &&
+  isMember(replica.config, replica.identity);
+
+/** The best source there is now, if any. */
+export function chooseSource(replica: Replica, now: MonotonicMs): Choice | undefined {
+  let best: Fact | undefined;
+  for (const { fact } of replica.facts.values()) {
+    if (!isEligible(replica, fact, now)) continue;
+    if (best === undefined || costOf(replica, fact) < costOf(replica, best)) best = fact;
+  }
+  return best === undefined
+    ? undefined
+    : { source: best.owner, reason: reasonFor(replica, best, now) };
+}
+
+/** Its link is up, and it has not just been left. */
+const isWithinReach = (replica: Replica, source: NodeId, now: MonotonicMs): boolean =>
+  isLinkUp(replica, source, now) && (replica.pulling.deniedSources.get(source) ?? now) <= now;
+
+function isEligible(replica: Replica, fact: Fact, now: MonotonicMs): boolean {
+  const { identity } = replica;
+  if (fact.owner === identity.id || fact.role === 'fresh') return false;
+  if (!isWithinReach(replica, fact.owner, now)) return false;
+  if (fact.owner === replica.leader) return true;
+  if (isFedByUs(replica, fact)) return false;
+  // What is said of a log is old already: it is compared with ours of one or two heartbeats ago.
+  const [then] = replica.pulling.lastAtBeats;
+  return isFed(replica, fact)
+    ? comparePositions(fact.last, then) >= 0
+    : comparePositions(fact.last, lastPosition(replica.log)) > 0;
+}
+
+/** Does it get its entries through us, as far as is known? (The path of every batch decides.) */
+function isFedByUs({ facts, identity }: Replica, fact: Fact): boolean {
+  let { source } = fact;
+  for (let hops = 0; source !== undefined && hops < facts.size; hops += 1) {
+    if (source === identity.id) return true;
+    source = facts.get(source)?.fact.source;
+  }
+  return false;
+}
+
+/** Will the server get new entries? It is the leader of our term, or pulls under that leader. */
+const isFed = (replica: Replica, fact: Fact): boolean =>
+  replica.leader !== undefined &&
+  fact.term === replica.term &&
+  fact.leader === replica.leader &&
+  (fact.owner === replica.leader || fact.source !== undefined);
+
+function costOf(replica: Replica, fact: Fact): number {
+  const roundTripMs = replica.peers.get(fact.owner)?.roundTripMs ?? 0;
+  const crowd = Math.max(0, fact.pullerCount - freePullers) * pullerCostMs;
+  const depth = fact.depth * hopCostMs;
+  const tooDeep = fact.depth >= replica.limits.depthMax ? tooDeepCostMs : 0;
+  // Others may still have what this one has cut off; else it has a snapshot.
+  const isCut = fact.firstIndex > replica.log.lastIndex + 1 ? tooDeepCostMs : 0;
+  const bonus = fact.owner === replica.leader ? leaderBonusMs : 0;
+  return roundTripMs + depth + crowd + tooDeep + isCut - bonus;
+}
+
+function reasonFor(replica: Replica, fact: Fact, now: MonotonicMs): SourceReason {
+  const { leader } = replica;
+  if (leader === undefined) return 'noLeader';
+  if (fact.owner === leader) return 'leader';
+  return isLinkUp(replica, leader, now) ? 'closer' : 'leaderUnreachable';
+}
+
+/** Ends the stream; `settle` looks for another source in the same turn. */
+export function dropSource(replica: Replica, turn: Turn, reason: SourceReason): void {
+  const pull = replica.pulling.stream;
+  if (pull === undefined) return;
+  tell(turn, { type: 'sourceDropped', source: pull.source, reason });
+  replica.pulling.stream = undefined;
+  if (reason === 'closer' || reason === 'leader' || reason === 'logCut') return;
+  denySource(replica, turn, pull.source);
+}
+
+/** It is not chosen again for a while. */
+export function denySource(
+  { pulling: { deniedSources }, timings }: Replica,
+  turn: Turn,
+  source: NodeId,
+): void {
+  deniedSources.set(source, later(turn.now, 2 * timings.heartbeatIntervalMs));
+}
+
+/** Once per heartbeat: is the source still a good one? */
+export function reviewSource(replica: Replica, turn: Turn): void {
+  const pull = replica.pulling.stream;
+  if (pull === undefined) return;
+  const fault = faultOf(replica, turn.now);
+  if (fault !== undefined) {
+    dropSource(replica, turn, fault);
+    return;
+  }
+  const fact = replica.facts.get(pull.source)?.fact;
+  const choice = chooseSource(replica, turn.now);
+  if (choice === undefined || choice.source === pull.source || fact === undefined) return;
+  const better = replica.facts.get(choice.source)?.fact;
+  if (better === undefined) return;
+  const isLonely = !isFed(replica, fact) && isFed(replica, better);
+  // Else both followers of three may hang on one link for seconds, though each reaches the leader.
+  const isDetourOver = replica.pulling.isDetour && choice.reason === 'leader';
+  if (isLonely || isDetourOver || isWorthTheChange(replica, fact, better, turn.now)) {
+    dropSource(replica, turn, choice.reason === 'leader' ? 'leader' : 'closer');
+  }
+}
+
+/**
+ * Another source than the leader brings nothing for a heartbeat, although the leader has more and
+ * is within reach. (It may have lost the leader itself, and goes on to say that it is there.)
+ */
+export function leaveIdleSource(replica: Replica, turn: Turn): void {
+  const { leader, facts, log, timings } = replica;
+  const pull = replica.pulling.stream;
+  if (pull === undefined || leader === undefined || pull.source === leader) return;
+  const known = facts.get(leader)?.fact;
+  if (known === undefined || comparePositions(known.last, lastPosition(log)) <= 0) return;
+  expectEntries(replica, pull.source, turn.now);
+  pull.stalledAt ??= turn.now;
+  const waitMs = patienceMs(replica, pull.source, timings.heartbeatIntervalMs, turn.now);
+  const isIdle = turn.now - pull.stalledAt > waitMs;
+  if (isIdle && isWithinReach(replica, leader, turn.now)) dropSource(replica, turn, 'sourceBehind');
+}
+
+function isWorthTheChange(
+  replica: Replica,
+  current: Fact,
+  better: Fact,
+  now: MonotonicMs,
+): boolean {
+  const waitMs = (isFirstOfEquals(replica, better) ? 2 : 1) * changeIntervalMs;
+  if (now - replica.pulling.sourceChangedAt < waitMs) return false;
+  const currentMs = costOf(replica, current);
+  const gainMs = currentMs - costOf(replica, better);
+  return gainMs > Math.max(hysteresisMs, hysteresisFraction * Math.abs(currentMs));
+}
+
+/**
+ * Two neighbours that both pull from afar find each other equally near: if each went over to the
+ * other, nobody would bring anything. The first by name leaves the other one the time to come.
+ */
+function isFirstOfEquals({ pulling, identity }: Replica, { depth, owner }: Fact): boolean {
+  const ownDepth = pulling.stream?.path.length ?? 0;
+  return depth >= ownDepth && identity.id < owner;
+}
+
+function faultOf(replica: Replica, now: MonotonicMs): SourceReason | undefined {
+  const { timings } = replica;
+  const pull = replica.pulling.stream;
+  if (pull === undefined) return undefined;
+  const isOwed = isSomebodyAhead(replica);
+  if (isOwed) expectEntries(replica, pull.source, now);
+  const waitMs = patienceMs(replica, pull.source, linkTimeoutMs(timings), now);
+  if (now - pull.heardAt > waitMs) return 'sourceSilent';
+  if (pull.source === replica.leader) return undefined;
+  if (!isOwed) {
+    pull.stalledAt = undefined;
+    return undefined;
+  }
+  pull.stalledAt ??= now;
+  return now - pull.stalledAt > waitMs ? 'sourceBehind' : undefined;
+}
+
+const isSomebodyAhead = (replica: Replica): boolean => {
+  const last = lastPosition(replica.log);
+  return [...replica.facts.values()].some(({ fact }) => comparePositions(fact.last, last) > 0);
+};

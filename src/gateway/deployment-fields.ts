@@ -1,9 +1,0 @@
-import { nameMaxBytes, replicasMax } from '../machines/services/unit.ts';
-import { nameUpTo, wholeFrom } from './job-fields.ts';
-
-/* What people say of deployments that are there. */
-
-export const deploymentName = nameUpTo(nameMaxBytes);
-export const serviceName = nameUpTo(nameMaxBytes);
-export const instanceName = nameUpTo(nameMaxBytes);
-export const replicas = wholeFrom(0, replicasMax);

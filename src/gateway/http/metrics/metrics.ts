@@ -1,0 +1,211 @@
+import { Counter, Gauge, Histogram, Registry } from 'prom-client';
+import type { ClusterView } from '../../../client/cluster/cluster-view.ts';
+import type { Health } from '../../../client/cluster/health.ts';
+import type { MemberView } from '../../../client/cluster/member-view.ts';
+import type { ClusterClient } from '../../../client/cluster-client.ts';
+import type { JobClaims } from '../../../client/jobs/claims.ts';
+import type { LockLine } from '../../../client/kv/lock-waiters.ts';
+import type { WatchHub } from '../../watch/watch-hub.ts';
+import type { Exchange } from '../exchange.ts';
+import type { Turnstile } from '../guards/concurrency-limiter.ts';
+import { JobMetrics } from './job-metrics.ts';
+import { MemoryMetrics } from './memory-metrics.ts';
+import { registerProcessMetrics } from './metric-types.ts';
+
+const healthValues: Readonly<Record<Health, number>> = { GREEN: 2, YELLOW: 1, RED: 0 };
+
+type Observed = {
+  readonly client: ClusterClient;
+  readonly watches: WatchHub;
+  readonly line: LockLine;
+  readonly claims: JobClaims;
+  readonly turnstile: Turnstile;
+};
+
+/** Figures of the client server, and of the cluster as it sees it, for Prometheus. */
+export class GatewayMetrics {
+  readonly #registry = new Registry();
+  readonly #durations: Histogram;
+  readonly #health: Gauge;
+  readonly #survives: Gauge;
+  readonly #term: Gauge;
+  readonly #up: Gauge;
+  readonly #leads: Gauge;
+  readonly #indexes: Gauge;
+  readonly #lease: Gauge;
+  readonly #reads: Counter;
+  readonly #readRounds: Counter;
+  readonly #messages: Counter;
+  readonly #syncs: Counter;
+  readonly #troubles: Readonly<Record<'each' | 'all', Counter>>;
+  readonly #figures: Gauge;
+  /** Those that have a row for each server. */
+  readonly #ofServers: (Gauge | Counter)[] = [];
+  readonly #jobs: JobMetrics;
+  readonly #memory = new MemoryMetrics(this.#registry);
+  readonly #idempotency: Readonly<Record<'keys' | 'bytes' | 'window', Gauge>>;
+
+  constructor(observed: Observed) {
+    const registers = [this.#registry];
+    registerProcessMetrics(this.#registry);
+    this.#durations = new Histogram({
+      name: 'gossip_raft_http_request_seconds',
+      help: 'Time from a request to its answer',
+      labelNames: ['method', 'route', 'status'],
+      buckets: [0.001, 0.002, 0.005, 0.01, 0.02, 0.05, 0.1, 0.25, 0.5, 1, 2.5, 5],
+      registers,
+    });
+    const gauge = (name: string, help: string, labelNames: string[] = []): Gauge => {
+      const made = new Gauge({ name: `gossip_raft_${name}`, help, labelNames, registers });
+      if (labelNames.includes('server')) this.#ofServers.push(made);
+      return made;
+    };
+    this.#health = gauge('health', '2 green, 1 yellow, 0 red');
+    this.#survives = gauge('survives', 'How many more voters may fail');
+    this.#term = gauge('term', 'Newest term that a server has told of');
+    this.#up = gauge('server_up', 'Whether the server answers', ['server']);
+    this.#leads = gauge('server_leads', 'Whether the server leads', ['server']);
+    this.#indexes = gauge('server_index', 'Log indexes of the server', ['server', 'kind']);
+    this.#lease = gauge('server_lease_remaining_seconds', 'Rest of the lease', ['server']);
+    this.#reads = this.#counter(
+      'server_reads_total',
+      'Reads of keys since the server started, by what they rested on',
+      ['server', 'kind'],
+    );
+    this.#readRounds = this.#counter(
+      'server_read_rounds_total',
+      'Rounds of messages that were needed only to confirm reads; a lease read needs none',
+      ['server'],
+    );
+    this.#messages = this.#counter('server_messages_total', 'Messages to others', [
+      'server',
+      'kind',
+    ]);
+    this.#syncs = this.#counter('server_log_syncs_total', 'Groups of entries on its disk', [
+      'server',
+    ]);
+    this.#troubles = {
+      each: this.#counter('server_troubled_messages_total', 'Dropped or delayed on purpose', [
+        'server',
+        'how',
+      ]),
+      all: this.#counter('troubled_messages_total', 'Those of all servers together', ['how']),
+    };
+    this.#figures = gauge(
+      'server_machine',
+      'What the machines of a server hold, as far as it has applied',
+      ['server', 'machine', 'figure'],
+    );
+    this.#jobs = new JobMetrics(this.#registry);
+    this.#idempotency = {
+      keys: gauge('server_idempotency_keys', 'Idempotency keys that are remembered', ['server']),
+      bytes: gauge('server_idempotency_bytes', 'What they take', ['server']),
+      window: gauge('server_idempotency_window_seconds', 'How far back they go', ['server']),
+    };
+    this.#showNow(observed);
+  }
+
+  /** Creates a counter that mirrors a server's count: each scrape resets and increments it. */
+  #counter(name: string, help: string, labelNames: string[]): Counter {
+    const registers = [this.#registry];
+    const counter = new Counter({ name: `gossip_raft_${name}`, help, labelNames, registers });
+    if (labelNames.includes('server')) this.#ofServers.push(counter);
+    return counter;
+  }
+
+  /** What is looked at when somebody asks. */
+  #showNow({ client, watches, line, claims, turnstile }: Observed): void {
+    const now = (name: string, help: string, read: () => number): void => {
+      this.#registry.registerMetric(collected(`gossip_raft_${name}`, help, read));
+    };
+    const pending = 'Bytes of puts that wait for their commit at this client server';
+    now('pending_bytes', pending, () => client.pendingBytes);
+    now('commands_sent_total', 'Writes sent to leaders', () => client.sent.commands);
+    now('command_messages_total', 'Messages that held them', () => client.sent.messages);
+    now('writes_at_once_max', 'Writes that are let in at a time', () => turnstile.limit);
+    now('writes_refused_total', 'Writes for which there was no time', () => turnstile.refusedCount);
+    now('watches', 'Watches of the cluster that all here share', () => watches.upstreamCount);
+    now('lock_waiters', 'Requests that wait for locks here', () => line.waiterCount);
+    now('job_waiters', 'Requests that wait for jobs here', () => claims.waitingCount);
+  }
+
+  get contentType(): string {
+    return this.#registry.contentType;
+  }
+
+  text(): Promise<string> {
+    return this.#registry.metrics();
+  }
+
+  /** A request has come, by the clock of `performance`; what is returned is told of its answer. */
+  begin(beganAtMs: number): (answered: Pick<Exchange, 'method' | 'status'>, route: string) => void {
+    return ({ method, status }, route) => {
+      const labels = { method, route, status: `${Math.floor(status / 100)}xx` };
+      this.#durations.observe(labels, (performance.now() - beganAtMs) / 1000);
+    };
+  }
+
+  observeCluster(view: ClusterView): void {
+    const { health, survives, term, leader, members } = view;
+    this.#jobs.observe(view);
+    this.#memory.observe(members);
+    this.#survives.set(survives);
+    this.#health.set(healthValues[health]);
+    this.#term.set(term);
+    const troubled = (count: 'messagesDropped' | 'messagesDelayed'): number =>
+      members.reduce((sum, { counters }) => sum + (counters?.[count] ?? 0), 0);
+    this.#troubles.all.reset();
+    this.#troubles.all.inc({ how: 'dropped' }, troubled('messagesDropped'));
+    this.#troubles.all.inc({ how: 'delayed' }, troubled('messagesDelayed'));
+    // What was said of a server that is a member no more would be said for ever.
+    for (const gauge of this.#ofServers) gauge.reset();
+    for (const { id: server, reachable, fact, counters, figures, ...member } of members) {
+      this.#up.set({ server }, reachable ? 1 : 0);
+      this.#leads.set({ server }, server === leader ? 1 : 0);
+      this.#lease.set({ server }, member.leaseRemainingMs / 1000);
+      for (const { machine, name, value } of figures) {
+        this.#figures.set({ server, machine, figure: inSnakeCase(name) }, value);
+      }
+      if (counters !== undefined) this.#observeReads(server, counters);
+      if (fact === undefined) continue;
+      this.#indexes.set({ server, kind: 'last' }, fact.last.index);
+      this.#indexes.set({ server, kind: 'durable' }, fact.durable.index);
+      this.#indexes.set({ server, kind: 'commit' }, fact.commit.index);
+      this.#indexes.set({ server, kind: 'applied' }, fact.applied);
+    }
+  }
+
+  #observeReads(server: string, counters: NonNullable<MemberView['counters']>): void {
+    this.#reads.inc({ server, kind: 'lease' }, counters.leaseReads);
+    this.#reads.inc({ server, kind: 'quorum' }, counters.quorumReads);
+    this.#reads.inc({ server, kind: 'bounded' }, counters.boundedReads);
+    this.#reads.inc({ server, kind: 'local' }, counters.localReads);
+    this.#reads.inc({ server, kind: 'refused' }, counters.refusedReads);
+    this.#readRounds.inc({ server }, counters.readRounds);
+    this.#syncs.inc({ server }, counters.logSyncs);
+    for (const [kind, count] of Object.entries(counters.messagesByKind)) {
+      this.#messages.inc({ server, kind }, count);
+    }
+    this.#troubles.each.inc({ server, how: 'dropped' }, counters.messagesDropped);
+    this.#troubles.each.inc({ server, how: 'delayed' }, counters.messagesDelayed);
+    const { keys, bytes, window } = this.#idempotency;
+    keys.set({ server }, counters.idempotencyKeys);
+    bytes.set({ server }, counters.idempotencyBytes);
+    window.set({ server }, counters.idempotencyWindowMs / 1000);
+  }
+}
+
+/** Creates a metric that is read at each scrape: a counter if its name ends in `_total`. */
+function collected(name: string, help: string, read: () => number): Gauge | Counter {
+  const collect = (): void => {
+    metric.reset();
+    metric.inc(read());
+  };
+  const options = { name, help, registers: [], collect };
+  const metric = name.endsWith('_total') ? new Counter(options) : new Gauge(options);
+  return metric;
+}
+
+/** As metrics are written everywhere. */
+const inSnakeCase = (name: string): string =>
+  name.replaceAll(/[A-Z]/g, letter => `_${letter.toLowerCase()}`);

@@ -1,0 +1,56 @@
+import type { z } from 'zod';
+import { type ByteString, endOfPrefix } from '../../common/codec/byte-string.ts';
+import { endOfStoredKey } from '../../machines/kv/migrated-key.ts';
+import type { KeyBounds } from '../../machines/kv/reserved.ts';
+import { rangeField } from './key-parameters.ts';
+
+/* Which keys are meant: those with a prefix, or those from `start` on and before `end`. */
+
+export const rangeFields = {
+  prefix: rangeField().optional(),
+  start: rangeField().optional(),
+  end: rangeField().optional(),
+};
+
+type RangeFields = {
+  readonly key?: ByteString | undefined;
+  readonly prefix?: ByteString | undefined;
+  readonly start?: ByteString | undefined;
+  readonly end?: ByteString | undefined;
+};
+
+/** A prefix and bounds are two answers to one question. */
+export function checkRange(
+  { key, prefix, start, end }: RangeFields,
+  context: z.RefinementCtx,
+): void {
+  const refuse = (field: string, message: string): void =>
+    context.addIssue({ code: 'custom', path: [field], message });
+  const isRange = start !== undefined || end !== undefined;
+  if (key !== undefined && (prefix !== undefined || isRange)) {
+    refuse('key', 'but "prefix", "start" or "end" is given, too: use a single key or a range');
+  }
+  if (prefix !== undefined && isRange) {
+    refuse('prefix', 'but "start" or "end" is given, too: use either a prefix or a range');
+  }
+  const problem = problemOfBounds({ start, end });
+  if (problem !== undefined) refuse('end', problem);
+}
+
+/** Whoever names a range without a key in it meant another one. */
+export const problemOfBounds = ({ start, end }: RangeFields): string | undefined =>
+  start !== undefined && end !== undefined && end !== '' && start >= end
+    ? 'which is not behind "start": there is no key between them'
+    : undefined;
+
+/** An empty end is none. */
+export function boundsOf(range: RangeFields): KeyBounds {
+  const {
+    key,
+    prefix = '' as ByteString,
+    start = '' as ByteString,
+    end = '' as ByteString,
+  } = range;
+  if (key !== undefined) return { start: key, end: endOfStoredKey(key) };
+  return prefix === '' ? { start, end } : { start: prefix, end: endOfPrefix(prefix) };
+}

@@ -1,0 +1,9 @@
+import { nameUpTo, wholeFrom } from '../../api/jobs/job-fields.ts';
+import { nameMaxBytes, replicasMax } from '../../machines/services/unit.ts';
+
+/* What people say of deployments that are there. */
+
+export const deploymentName = nameUpTo(nameMaxBytes);
+export const serviceName = nameUpTo(nameMaxBytes);
+export const instanceName = nameUpTo(nameMaxBytes);
+export const replicas = wholeFrom(0, replicasMax);

@@ -1,0 +1,40 @@
+import { abortProblem } from '../../api/abort-problem.ts';
+import { RequestProblem } from '../../api/core/problem.ts';
+import { operationsMax } from '../../machines/runtime/transaction.ts';
+import { jsonBody } from '../http/request/bodies.ts';
+import { type Route, route } from '../http/route.ts';
+import { revisionOf, send } from '../http/transact.ts';
+import { transactionOf } from './parse.ts';
+import { answerBody } from './response.ts';
+import { transactionShape } from './schema.ts';
+
+const example =
+  '{"compare":[{"key":"owner","exists":false}],"then":[{"op":"put","key":"owner","value":"me"}]}';
+
+/** All of `then`, or all of `else`, or nothing: over keys, leases, locks and put_all entries. */
+export const transactionRoutes: readonly Route[] = [
+  route({
+    method: 'post',
+    path: '/v1/txn',
+    body: jsonBody(transactionShape, example, { isLarge: true }),
+    isWrite: true,
+    ifUnknown:
+      'Read what it would have changed before you repeat it; one that compares the mod_revision ' +
+      'of a key that it writes can be repeated as it is.',
+    async answer(ctx, context, { body, bytes, ...sending }) {
+      const transaction = transactionOf(body, bytes);
+      const { compare, success, failure } = transaction;
+      if (compare.length + success.length + failure.length > operationsMax) {
+        const detail = `more than ${operationsMax} comparisons and operations`;
+        throw new RequestProblem('wrongShape', detail, 'Split it into smaller transactions.');
+      }
+      const { result, leader, index } = await send(ctx, context, transaction, sending);
+      if (result.type === 'aborted') throw abortProblem(result.reason, result.place);
+      const { succeeded, answers } = result;
+      const asked = succeeded ? body.then : body.else;
+      const results = asked.map((one, place) => answerBody(one, answers[place]));
+      const revision = revisionOf(answers) ?? null;
+      ctx.body = { succeeded, revision, results, index, leader };
+    },
+  }),
+];

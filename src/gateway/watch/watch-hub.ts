@@ -1,0 +1,88 @@
+import type { ClusterClient } from '../../client/cluster-client.ts';
+import type { ReadDemand } from '../../client/read/query.ts';
+import { keyRange } from '../../machines/kv/key-range.ts';
+import type { WatchName } from '../../machines/runtime/registry.ts';
+import type { StreamLimiter } from '../http/guards/stream-limiter.ts';
+import { SharedWatch, type WatchReader, type WatchSubject } from './shared-watch.ts';
+
+const askTimeoutMs = 1000;
+/** All watches together retain as many recent events as this number of full replay buffers. */
+const replayBuffersMax = 16;
+
+/** Whatever it watches. */
+type AnyWatch = Pick<SharedWatch<WatchName>, 'join' | 'leave' | 'upstreamCount'>;
+
+/** All watches of this client server: one of the cluster for whatever several watch alike. */
+export class WatchHub {
+  readonly #client: ClusterClient;
+  readonly #streams: StreamLimiter;
+  /** By what they tell. */
+  readonly #watches = new Map<string, AnyWatch>();
+
+  constructor(client: ClusterClient, streams: StreamLimiter) {
+    this.#streams = streams;
+    this.#client = client;
+  }
+
+  /** Watches of the cluster that are open. */
+  get upstreamCount(): number {
+    return [...this.#watches.values()].reduce((sum, watch) => sum + watch.upstreamCount, 0);
+  }
+
+  /** The revision of the machine that is the newest now, as a linearizable read tells. */
+  newestRevision(machine: WatchName, timeoutMs: number): Promise<number> {
+    return this.#revision(machine, { consistency: 'lease' }, timeoutMs);
+  }
+
+  /** Tells the reader what happens behind what it has seen. Returns what ends that. */
+  async join<Name extends WatchName>(
+    subject: WatchSubject<Name>,
+    reader: WatchReader,
+  ): Promise<() => void> {
+    const name = JSON.stringify([subject.machine, subject.filter]);
+    if (!this.#watches.has(name)) {
+      const after = await this.#beginning(subject.machine, reader.seen);
+      // Somebody else may have opened it meanwhile.
+      if (!this.#watches.has(name)) this.#openShared(name, subject, after);
+    }
+    const watch = this.#watches.get(name);
+    watch?.join(reader);
+    return () => watch?.leave(reader);
+  }
+
+  #openShared<Name extends WatchName>(
+    name: string,
+    subject: WatchSubject<Name>,
+    after: number,
+  ): void {
+    const watch: SharedWatch<Name> = new SharedWatch({
+      open: options => this.#client.watch(options),
+      subject,
+      after,
+      bufferShare: readers => (replayBuffersMax * readers) / Math.max(1, this.#streams.count),
+      onOver: () => {
+        if (this.#watches.get(name) === watch) this.#watches.delete(name);
+      },
+    });
+    this.#watches.set(name, watch);
+  }
+
+  /**
+   * One who has missed much must not hold up all who come later: what is shared begins now, as far
+   * as any server knows. Nor must one who says that it has seen what is yet to come.
+   */
+  #beginning(machine: WatchName, seen: number): Promise<number> {
+    const demand = { consistency: 'local' } as const;
+    return this.#revision(machine, demand, askTimeoutMs).catch(() => seen);
+  }
+
+  async #revision(machine: WatchName, demand: ReadDemand, timeoutMs: number): Promise<number> {
+    if (machine === 'jobs') {
+      const { answer } = await this.#client.query('jobs.newest', {}, demand, timeoutMs);
+      return answer.revision;
+    }
+    const query = keyRange({ limit: 1, countOnly: true });
+    const { answer } = await this.#client.query('keys.range', query, demand, timeoutMs);
+    return answer.revision;
+  }
+}

@@ -1,0 +1,72 @@
+import type { LogIndex } from '../../common/types.ts';
+import type { View } from '../../consensus/index.ts';
+import { quotaLevel } from '../../machines/contract/memory-estimate.ts';
+import { encodeCommand } from '../../machines/runtime/command.ts';
+import type { HostContext } from './host-context.ts';
+
+/** Budgets arrive by gossip, which does not advance the log, so the leader polls them. */
+const pollIntervalMs = 1000;
+
+/** On the leader, keeps the replicated memory quota equal to the smallest member's budget. */
+export class QuotaManager {
+  readonly #context: HostContext;
+  #isProposed = false;
+  #cancelTimer: (() => void) | undefined;
+  #unsubscribe = (): void => undefined;
+
+  constructor(context: HostContext) {
+    this.#context = context;
+  }
+
+  start(): void {
+    if (this.#context.host.view().identity.memoryBudgetBytes === undefined) return;
+    this.#unsubscribe = this.#context.requests.onAdvance(() => {
+      if (this.#cancelTimer === undefined) this.#poll();
+    });
+  }
+
+  stop(): void {
+    this.#unsubscribe();
+    this.#cancelTimer?.();
+  }
+
+  #poll(): void {
+    const { host, applyLoop, timers } = this.#context;
+    const { state } = applyLoop;
+    const view = host.view();
+    this.#cancelTimer = undefined;
+    // A member below the feature level would stop at the entry.
+    if (view.role !== 'leader' || state.level < quotaLevel) return;
+    this.#cancelTimer = timers.after(pollIntervalMs, () => this.#poll());
+    // Until an entry of this term is applied, the log may hold a newer quota than the state.
+    if (this.#isProposed || !hasAppliedOwnTerm(view, state.appliedIndex)) return;
+    const quotaBytes = chooseQuota(view, state.quotaBytes);
+    if (quotaBytes !== state.quotaBytes) this.#propose(quotaBytes);
+  }
+
+  #propose(quotaBytes: number): void {
+    const { requests } = this.#context;
+    const finish = (): void => {
+      this.#isProposed = false;
+    };
+    this.#isProposed = true;
+    requests.propose([encodeCommand({ type: 'setQuota', quotaBytes })], answer => {
+      if (answer.type === 'appended') requests.appliedAt(answer.position, finish);
+      else finish();
+    });
+  }
+}
+
+const hasAppliedOwnTerm = (view: View, appliedIndex: number): boolean =>
+  view.positionAt(appliedIndex as LogIndex).term === view.term;
+
+/** A member with an unknown budget may be the smallest, so the quota cannot rise without it. */
+function chooseQuota(view: View, currentBytes = Number.POSITIVE_INFINITY): number {
+  const { identity, config } = view;
+  const budgets = new Map(view.memberFacts().map(fact => [fact.owner, fact.memoryBudgetBytes]));
+  const peers = (config?.members ?? []).filter(
+    ({ id, directoryId }) => id !== identity.id && directoryId !== undefined,
+  );
+  const peerBudgets = peers.map(({ id }) => budgets.get(id) || currentBytes);
+  return Math.min(identity.memoryBudgetBytes ?? currentBytes, ...peerBudgets);
+}

@@ -1,0 +1,73 @@
+import { NumberedMap } from '../../common/collections/radix-map.ts';
+import type { TakerWanting } from '../../machines/jobs/worker-operations.ts';
+
+/** A request of a worker that has no jobs yet. */
+export type Want<Desk> = {
+  /** Its place among all who wait, which it keeps when there was nothing for it. */
+  readonly order: number;
+  readonly taker: TakerWanting;
+  readonly desk: Desk;
+};
+
+/** Those who wait for jobs, in the order in which they have come, also queue by queue. */
+export class WaitingWorkers<Desk> {
+  readonly #byId = new Map<string, Want<Desk>>();
+  readonly #byQueue = new Map<string, NumberedMap<Want<Desk>>>();
+
+  get size(): number {
+    return this.#byId.size;
+  }
+
+  get(id: string): Want<Desk> | undefined {
+    return this.#byId.get(id);
+  }
+
+  all(): Want<Desk>[] {
+    return [...this.#byId.values()];
+  }
+
+  /** Queues for which somebody waits. */
+  queues(): Iterable<string> {
+    return this.#byQueue.keys();
+  }
+
+  countFor(queue: string): number {
+    return this.#byQueue.get(queue)?.size ?? 0;
+  }
+
+  clear(): void {
+    this.#byId.clear();
+    this.#byQueue.clear();
+  }
+
+  add(want: Want<Desk>): void {
+    this.#byId.set(want.taker.id, want);
+    for (const queue of want.taker.queues) {
+      const line = this.#byQueue.get(queue) ?? new NumberedMap();
+      this.#byQueue.set(queue, line);
+      line.set(want.order, want);
+    }
+  }
+
+  remove({ taker, order }: Want<Desk>): void {
+    this.#byId.delete(taker.id);
+    for (const queue of taker.queues) {
+      const line = this.#byQueue.get(queue);
+      line?.delete(order);
+      if (line?.size === 0) this.#byQueue.delete(queue);
+    }
+  }
+
+  /** Takes the first who wait for a queue, as many as so many jobs are for. */
+  take(queue: string, jobs: number): Want<Desk>[] {
+    const taken: Want<Desk>[] = [];
+    for (let left = jobs; left > 0; ) {
+      const [, want] = this.#byQueue.get(queue)?.first ?? [];
+      if (want === undefined) break;
+      this.remove(want);
+      taken.push(want);
+      left -= want.taker.max;
+    }
+    return taken;
+  }
+}

@@ -1,0 +1,156 @@
+import {
+  checkpointLevel,
+  keepAliveMarginMs,
+  type LeasesState,
+  leasesSlot,
+  readDeadlineMs,
+} from '../../machines/leases/lease-table.ts';
+import { leasesPerOperationMax } from '../../machines/leases/machine.ts';
+import { encodeCommand } from '../../machines/runtime/command.ts';
+import type { HostContext } from '../core/host-context.ts';
+import { logTimeNow } from '../core/log-time.ts';
+
+/** An idle leader checkpoints after a tenth of the time to the next expiry, within these limits. */
+const intervalMinMs = 1000;
+const intervalMaxMs = 60_000;
+const intervalShare = 0.1;
+/** Keep-alives that wait for one checkpoint. Further ones fail, and their clients retry. */
+const waitersMax = 10_000;
+
+type Batch = { readonly leases: Set<number>; readonly waiters: ((isApplied: boolean) => void)[] };
+
+/**
+ * Records in the log how much time leases have left, so that the next leader does not restart them.
+ *
+ * Replicated deadlines are in log time, which every command advances. So one empty checkpoint
+ * covers all leases, and a busy cluster needs none. A keep-alive is confirmed only if the
+ * replicated deadline covers it; otherwise the next leader could end the lease early.
+ */
+export class LeaseCheckpointer {
+  readonly #context: HostContext;
+  readonly #queued: Batch[] = [];
+  #inFlight: Batch | undefined;
+  #timer: { readonly atMs: number; readonly cancel: () => void } | undefined;
+  #nextExpiryMs: number | undefined;
+  #retryAtMs = Number.NEGATIVE_INFINITY;
+
+  constructor(context: HostContext) {
+    this.#context = context;
+  }
+
+  /**
+   * Proposes or schedules the next checkpoint. The leader calls it after applying entries.
+   * `nextExpiryMs` is monotonic time, or undefined without leases.
+   */
+  schedule(nextExpiryMs: number | undefined): void {
+    this.#nextExpiryMs = nextExpiryMs;
+    this.#proposeFirst();
+    if (nextExpiryMs === undefined || !this.#isEnabled || this.#inFlight !== undefined) return;
+    const { host, timers } = this.#context;
+    const now = host.now();
+    const atMs = Math.max(this.#retryAtMs, now + this.#delayMs(nextExpiryMs - now));
+    if (atMs <= now) {
+      this.#queued.push({ leases: new Set(), waiters: [] });
+      this.#proposeFirst();
+    } else if (this.#timer === undefined || atMs + intervalMinMs / 2 < this.#timer.atMs) {
+      this.#timer?.cancel();
+      const cancel = timers.after(Math.ceil(atMs - now), () => {
+        this.#timer = undefined;
+        if (host.view().role === 'leader') this.schedule(this.#nextExpiryMs);
+      });
+      this.#timer = { atMs, cancel };
+    }
+  }
+
+  /**
+   * Resolves to true once the replicated deadlines leave these leases their full TTL from now, and
+   * to false if that could not be committed. Returns undefined if they already do.
+   */
+  cover(
+    leases: readonly { readonly lease: number; readonly ttlMs: number }[],
+  ): Promise<boolean> | undefined {
+    if (!this.#isEnabled) return undefined;
+    const nowMs = this.#isClockRunning ? logTimeNow(this.#context) : Number.POSITIVE_INFINITY;
+    const awaited = new Set<Batch>();
+    for (const { lease, ttlMs } of leases) {
+      const marginMs = (readDeadlineMs(this.#state, lease) ?? 0) - (nowMs + ttlMs);
+      // Extend ahead of time, so that regular keep-alives never wait for the log.
+      if (marginMs >= keepAliveMarginMs / 2) continue;
+      const batch = this.#enqueue(lease);
+      if (marginMs <= 0) awaited.add(batch);
+    }
+    const outcomes = [...awaited].map(({ waiters }) =>
+      waiters.length < waitersMax ? new Promise<boolean>(resolve => waiters.push(resolve)) : false,
+    );
+    this.#proposeFirst();
+    return outcomes.length === 0
+      ? undefined
+      : Promise.all(outcomes).then(all => all.every(Boolean));
+  }
+
+  /** Cancels the timer and fails the keep-alives that wait. */
+  reset(): void {
+    this.#timer?.cancel();
+    this.#timer = undefined;
+    const batches = [this.#inFlight, ...this.#queued.splice(0)];
+    this.#inFlight = undefined;
+    for (const resolve of batches.flatMap(batch => batch?.waiters ?? [])) resolve(false);
+  }
+
+  get #state(): LeasesState {
+    return this.#context.applyLoop.state.states[leasesSlot.name] as LeasesState;
+  }
+
+  get #isEnabled(): boolean {
+    return this.#context.applyLoop.state.level >= checkpointLevel;
+  }
+
+  /** False before the first command of a term is applied: one in flight may have started it. */
+  get #isClockRunning(): boolean {
+    const { applyLoop, host } = this.#context;
+    return applyLoop.state.clock.term === host.view().term;
+  }
+
+  #delayMs(untilExpiryMs: number): number {
+    if (!this.#isClockRunning || this.#state.firstCheckpointMs === undefined) return 0;
+    const idleMs = logTimeNow(this.#context) - this.#context.applyLoop.state.clock.nowMs;
+    const intervalMs = (idleMs + untilExpiryMs) * intervalShare;
+    return Math.min(intervalMaxMs, Math.max(intervalMinMs, Math.round(intervalMs))) - idleMs;
+  }
+
+  /** Never uses the batch in flight, whose timestamp is older than the keep-alive. */
+  #enqueue(lease: number): Batch {
+    const open = this.#queued.find(
+      ({ leases }) => leases.has(lease) || leases.size < leasesPerOperationMax,
+    );
+    const batch = open ?? { leases: new Set(), waiters: [] };
+    if (open === undefined) this.#queued.push(batch);
+    batch.leases.add(lease);
+    return batch;
+  }
+
+  #proposeFirst(): void {
+    const batch = this.#inFlight === undefined ? this.#queued.shift() : undefined;
+    if (batch === undefined) return;
+    this.#inFlight = batch;
+    const { requests } = this.#context;
+    const operations = [{ op: 'leases.checkpoint', keptAlive: [...batch.leases] } as const];
+    const command = encodeCommand({ type: 'tick', idempotencyMaxBytes: undefined, operations });
+    requests.propose([command], answer => {
+      if (answer.type !== 'appended') this.#finish(batch, false);
+      else requests.appliedAt(answer.position, isApplied => this.#finish(batch, isApplied));
+    });
+  }
+
+  #finish(batch: Batch, isApplied: boolean): void {
+    if (this.#inFlight !== batch) return;
+    if (!isApplied) {
+      this.reset();
+      this.#retryAtMs = this.#context.host.now() + intervalMinMs;
+      this.schedule(this.#nextExpiryMs);
+      return;
+    }
+    this.#inFlight = undefined;
+    for (const resolve of batch.waiters) resolve(true);
+  }
+}

@@ -1,0 +1,306 @@
+import type { ByteString } from '../../common/codec/byte-string.ts';
+import type { Draft } from '../contract/draft.ts';
+import { countHandedOut, settingsOf } from './configure.ts';
+import {
+  type Attempt,
+  attemptsKept,
+  changed,
+  isAtRest,
+  isResting,
+  isWaiting,
+  type JobRecord,
+  type JobRun,
+  type RestingState,
+} from './job.ts';
+import { jobsSlot, replaceJob, setTurn } from './state.ts';
+
+/*
+ * The changes of state that a job can go through; no others exist.
+ *
+ *   blocked, scheduled -> ready -> claimed -> done
+ *                           ^         |-----> dead, cancelled
+ *                           |- failed <-|         (waits for its next attempt)
+ *   whoever waits: -> expired, cancelled;  dead, cancelled, expired: -> ready, if somebody wants it
+ */
+
+/** Of each queue; the oldest goes first. */
+export const usualKeep: Readonly<Record<RestingState, number>> = {
+  done: 1000,
+  dead: 10_000,
+  cancelled: 1000,
+  expired: 1000,
+};
+/** Log time. */
+const usualKeepMs = 7 * 24 * 60 * 60 * 1000;
+/**
+ * However few a queue keeps, so long the result can be read by whoever waits for it, and a worker
+ * hears again what became of its word.
+ */
+export const readableMs = 10_000;
+
+type Moved = Pick<JobRecord, 'state'> & Partial<JobRecord>;
+
+/** The job in another state, at the end of its line unless it has a place there. */
+function move(draft: Draft, job: JobRecord, moved: Moved): void {
+  const { place = draft.nextToken() } = moved;
+  const { state, run, flow, expiresAtMs, dueAtMs = 0, startsAtMs = 0, tellsFrom = 0 } = moved;
+  const changedAtMs = draft.at.wallMs;
+  const times = { changedAtMs, dueAtMs, startsAtMs, expiresAtMs };
+  replaceJob(draft, job, changed(job, { state, place, run, flow, tellsFrom, ...times }));
+  forgetTurn(draft, job);
+}
+
+/** A group of which nobody is ready or claimed waits for no turn. */
+function forgetTurn(draft: Draft, { queue, group }: JobRecord): void {
+  const lines = draft.get(jobsSlot).table.queue(queue);
+  if (lines?.turnOf(group) !== undefined && lines.isIdle(group)) {
+    setTurn(draft, queue, group, undefined);
+  }
+}
+
+export const makeReady = (draft: Draft, job: JobRecord): void =>
+  move(draft, job, { state: 'ready' });
+
+/**
+ * It is tried as if it were new; what has been tried before can still be read. It waits for those
+ * before it that are not done: they may be tried anew, too.
+ */
+export function tryAnew(draft: Draft, job: JobRecord): void {
+  const { table } = draft.get(jobsSlot);
+  const { ifDead = 'wait', parents = [] } = job.flow ?? {};
+  const open = parents.filter(number => {
+    const parent = table.get(number);
+    const isMissed = parent !== undefined && parent.state !== 'done';
+    return isMissed && !(ifDead === 'run' && isAtRest(parent));
+  });
+  const flow = job.flow && { ...job.flow, open };
+  const state = open.length > 0 ? 'blocked' : 'ready';
+  move(draft, job, { state, expiresAtMs: 0, run: { ...job.run, attempt: 0 }, flow });
+}
+
+export type Taker = {
+  readonly id: string;
+  readonly worker: string;
+  readonly leaseMs: number | undefined;
+};
+
+/** The worker has it from now on, under a token that is greater than all before. */
+export function hand(draft: Draft, job: JobRecord, { id, worker, leaseMs: wanted }: Taker): number {
+  const { nowMs, wallMs: startedAtMs } = draft.at;
+  const { rules, run } = job;
+  const token = draft.nextToken();
+  const leaseMs = wanted ?? rules.leaseMs;
+  const timesOutAtMs = rules.timeoutMs === undefined ? undefined : nowMs + rules.timeoutMs;
+  const claim = {
+    id,
+    worker,
+    startedAtMs,
+    leaseMs,
+    leaseEndsAtMs: nowMs + leaseMs,
+    timesOutAtMs,
+    place: job.place,
+  };
+  const { attempts, progress, result } = run;
+  const taken = { attempt: run.attempt + 1, token, claim, attempts, progress, result };
+  const dueAtMs = claimEndsAt(claim);
+  move(draft, job, { state: 'claimed', place: token, dueAtMs, run: taken });
+  const { queue, group } = job;
+  const { table } = draft.get(jobsSlot);
+  if (table.queue(queue)?.hasOtherGroupsThan(group)) setTurn(draft, queue, group, token);
+  countHandedOut(draft, queue);
+  return token;
+}
+
+type ClaimTimes = { readonly leaseEndsAtMs: number; readonly timesOutAtMs: number | undefined };
+
+const claimEndsAt = ({ leaseEndsAtMs, timesOutAtMs }: ClaimTimes): number =>
+  Math.min(leaseEndsAtMs, timesOutAtMs ?? leaseEndsAtMs);
+
+/** The worker is heard: it has its full lease again. */
+export function renew(draft: Draft, job: JobRecord, progress: ByteString | undefined): void {
+  const { attempt, token, claim, attempts, progress: before, result } = job.run;
+  if (claim === undefined) return;
+  const renewed = { ...claim, leaseEndsAtMs: draft.at.nowMs + claim.leaseMs };
+  const run = { attempt, token, claim: renewed, attempts, progress: progress ?? before, result };
+  replaceJob(draft, job, changed(job, { dueAtMs: claimEndsAt(renewed), run }));
+}
+
+/** Back to where it stood, as if nobody had had it. Its token is void. */
+export function giveBack(draft: Draft, job: JobRecord): void {
+  const { attempt, token, claim, attempts, progress, result } = job.run;
+  const place = claim?.place ?? draft.nextToken();
+  const untouched = {
+    attempt: attempt - 1,
+    token,
+    claim: undefined,
+    attempts,
+    progress,
+    result,
+  };
+  move(draft, job, { state: 'ready', place, run: untouched });
+}
+
+/** What is left of the run when the attempt is over. */
+function ended(draft: Draft, { run }: JobRecord, end: Attempt['end'], error?: ByteString): JobRun {
+  const { attempt, token, claim, attempts, progress, result } = run;
+  if (claim === undefined) return run;
+  const { worker, startedAtMs } = claim;
+  const last = { token, worker, startedAtMs, endedAtMs: draft.at.wallMs, end, error };
+  const newest = [...attempts.slice(1 - attemptsKept), last];
+  return { attempt, token, claim: undefined, attempts: newest, progress, result };
+}
+
+export function complete(draft: Draft, job: JobRecord, result: ByteString | undefined): void {
+  rest(draft, job, 'done', { ...ended(draft, job, 'done'), result });
+}
+
+export const cancel = (draft: Draft, job: JobRecord): void =>
+  rest(draft, job, 'cancelled', ended(draft, job, 'cancelled'));
+
+export type Failure = {
+  readonly end: Extract<Attempt['end'], 'failed' | 'leaseExpired' | 'timedOut'>;
+  readonly error?: ByteString | undefined;
+  /** Nobody needs to try it again. */
+  readonly isFinal?: boolean;
+  /** Until the next attempt; else the rules of the job say how long. */
+  readonly delayMs?: number | undefined;
+};
+
+export function fail(draft: Draft, job: JobRecord, failure: Failure): void {
+  const { end, error, isFinal = false, delayMs = backoffMs(job) } = failure;
+  const run = ended(draft, job, end, error);
+  if (isFinal || run.attempt >= job.rules.maxAttempts) rest(draft, job, 'dead', run);
+  else if (delayMs === 0) move(draft, job, { state: 'ready', run });
+  else move(draft, job, { state: 'failed', dueAtMs: draft.at.nowMs + delayMs, run });
+}
+
+/** Those that failed together do not all come back together: up to a quarter later, by token. */
+function backoffMs({ rules: { backoff }, run: { attempt, token } }: JobRecord): number {
+  const { kind, ms, maxMs } = backoff;
+  if (kind === 'fixed') return ms;
+  const plainMs = Math.min(maxMs, ms * 2 ** Math.min(attempt - 1, 50));
+  return Math.floor(plainMs * (1 + spread(token) / 4));
+}
+
+/** From 0 to below 1, about evenly, the same on every server (Knuth's multiplicative hashing). */
+const spread = (token: number): number => (((token % 2 ** 20) * 2_654_435_761) % 2 ** 32) / 2 ** 32;
+
+/** For good, as far as nobody wants it tried anew. `expiresAtMs` tells how long it is kept. */
+function rest(draft: Draft, job: JobRecord, state: RestingState, run: JobRun): void {
+  const { table } = draft.get(jobsSlot);
+  const tellsFrom = table.childrenOf(job.number) === undefined ? 0 : 1;
+  const expiresAtMs = keptUntilMs(draft, job);
+  const dueAtMs = isFull(draft, job.queue, state, 1)
+    ? Math.min(expiresAtMs, draft.at.nowMs + readableMs)
+    : expiresAtMs;
+  move(draft, job, { state, dueAtMs, expiresAtMs, run, tellsFrom });
+}
+
+/** Are there more than the queue keeps, with so many that are to come? */
+function isFull(draft: Draft, queue: string, state: RestingState, coming = 0): boolean {
+  const jobs = draft.get(jobsSlot);
+  const { keep = usualKeep } = settingsOf(jobs, queue) ?? {};
+  return (jobs.table.queue(queue)?.lineOf(state).size ?? 0) + coming > keep[state];
+}
+
+/** Its time is over; or it has come when there were too many, and now the oldest goes. */
+function endRest(draft: Draft, job: JobRecord, state: RestingState): void {
+  if (job.expiresAtMs <= draft.at.nowMs) {
+    forget(draft, job);
+    return;
+  }
+  const { table } = draft.get(jobsSlot);
+  const oldest = table.get(table.queue(job.queue)?.lineOf(state).first?.[1] ?? 0);
+  if (isFull(draft, job.queue, state) && oldest !== undefined) forget(draft, oldest);
+  const left = table.get(job.number);
+  if (left?.dueAtMs === job.dueAtMs) {
+    replaceJob(draft, left, changed(left, { dueAtMs: left.expiresAtMs }));
+  }
+}
+
+const keptUntilMs = (draft: Draft, { queue }: JobRecord): number => {
+  const { keepMs = usualKeepMs } = settingsOf(draft.get(jobsSlot), queue) ?? {};
+  return draft.at.nowMs + keepMs;
+};
+
+/** Whoever still has to read its result keeps it: then its turn to go comes once more. */
+function forget(draft: Draft, job: JobRecord): void {
+  const { table } = draft.get(jobsSlot);
+  if (table.childrenOf(job.number) === undefined) remove(draft, job);
+  else
+    replaceJob(
+      draft,
+      job,
+      changed(job, {
+        place: draft.nextToken(),
+        dueAtMs: keptUntilMs(draft, job),
+        expiresAtMs: keptUntilMs(draft, job),
+      }),
+    );
+}
+
+export const remove = (draft: Draft, job: JobRecord): void => replaceJob(draft, job, undefined);
+
+/** The job for which this one has waited is at rest. */
+function hearOf(draft: Draft, job: JobRecord, parent: JobRecord): void {
+  const { flow } = job;
+  if (job.state !== 'blocked' || !flow?.open.includes(parent.number)) return;
+  const isFine = parent.state === 'done' || flow.ifDead === 'run';
+  if (isFine) {
+    const open = flow.open.filter(number => number !== parent.number);
+    if (open.length === 0) move(draft, job, { state: 'ready', flow: { ...flow, open } });
+    else replaceJob(draft, job, changed(job, { flow: { ...flow, open } }));
+  } else if (flow.ifDead === 'cancel') cancel(draft, job);
+}
+
+/** Tells those who have waited for it, as many as may be; and how many that were. */
+function tellChildren(draft: Draft, parent: JobRecord, limit: number): number {
+  const { table } = draft.get(jobsSlot);
+  const children = [];
+  let next = 0;
+  for (const [number] of table.childrenOf(parent.number)?.entries(parent.tellsFrom) ?? []) {
+    if (children.length === limit) {
+      next = number;
+      break;
+    }
+    children.push(number);
+  }
+  replaceJob(draft, parent, changed(parent, { tellsFrom: next }));
+  for (const number of children) {
+    const child = table.get(number);
+    if (child !== undefined) hearOf(draft, child, parent);
+  }
+  return children.length;
+}
+
+/** What happens to the job by itself, for its time has come. */
+function endByTime(draft: Draft, job: JobRecord): void {
+  const { nowMs } = draft.at;
+  const { timesOutAtMs = Number.POSITIVE_INFINITY } = job.run.claim ?? {};
+  if (isResting(job)) endRest(draft, job, job.state);
+  else if (isWaiting(job) && job.expiresAtMs > 0 && job.expiresAtMs <= nowMs) {
+    rest(draft, job, 'expired', job.run);
+  } else if (isWaiting(job)) makeReady(draft, job);
+  else fail(draft, job, { end: timesOutAtMs <= nowMs ? 'timedOut' : 'leaseExpired' });
+}
+
+/** Makes happen what is due; tells how much it was, at most `limit`. */
+export function endWhatIsDue(draft: Draft, limit: number): number {
+  const { table } = draft.get(jobsSlot);
+  const { nowMs, wallMs } = draft.at;
+  let count = 0;
+  while (count < limit) {
+    const { deadlines, dates, firstTelling } = table;
+    if (firstTelling !== undefined) {
+      count += 1 + tellChildren(draft, firstTelling, limit - count);
+      continue;
+    }
+    const isOver = (deadlines.firstMs ?? Number.POSITIVE_INFINITY) <= nowMs;
+    const isToday = (dates.firstMs ?? Number.POSITIVE_INFINITY) <= wallMs;
+    if (!isOver && !isToday) break;
+    const job = table.get((isOver ? deadlines.first : dates.first) ?? 0);
+    if (job !== undefined) endByTime(draft, job);
+    count += 1;
+  }
+  return count;
+}

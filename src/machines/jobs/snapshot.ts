@@ -1,0 +1,136 @@
+import type { Shape } from '../../common/codec/codec.ts';
+import { byteString, count, fields, oneOf, optional, text } from '../../common/codec/codecs.ts';
+import { PersistentMap } from '../../common/collections/persistent-map.ts';
+import { Sequence } from '../../common/collections/persistent-queue.ts';
+import { kept } from '../contract/machine.ts';
+import {
+  flowShape,
+  type JobRecord,
+  type JobRules,
+  jobId,
+  nameMaxBytes,
+  neverRun,
+  queueName,
+  rulesShape,
+  runShape,
+  stateShape,
+  usualRules,
+} from './job.ts';
+import { type GroupTurn, JobTable } from './job-table.ts';
+import { type Configured, configuredShape } from './settings.ts';
+import type { JobEvent } from './state.ts';
+
+const name = optional(jobId);
+const groupName = text({ max: nameMaxBytes });
+const payload = byteString();
+const run = optional(runShape);
+const flow = optional(flowShape);
+
+const plainRules = optional(rulesShape);
+let lastRules = usualRules;
+/** Those that follow each other and have the same rules share them, as they did before. */
+const rules: Shape<JobRules> = {
+  write: (writer, value) => plainRules.write(writer, value === usualRules ? undefined : value),
+  read: reader => {
+    const read = plainRules.read(reader) ?? usualRules;
+    if (!isSame(read, lastRules)) lastRules = read;
+    return lastRules;
+  },
+};
+
+const isSame = (a: JobRules, b: JobRules): boolean =>
+  a.maxAttempts === b.maxAttempts &&
+  a.leaseMs === b.leaseMs &&
+  a.timeoutMs === b.timeoutMs &&
+  a.backoff.kind === b.backoff.kind &&
+  a.backoff.ms === b.backoff.ms &&
+  a.backoff.maxMs === b.backoff.maxMs;
+
+/** By hand, for a snapshot may have a million of them. */
+const jobShape: Shape<JobRecord> = {
+  write: (writer, job) => {
+    writer.count(job.number);
+    name.write(writer, job.name);
+    queueName.write(writer, job.queue);
+    queueName.write(writer, job.type);
+    groupName.write(writer, job.group);
+    payload.write(writer, job.payload);
+    writer.count(job.priority);
+    rules.write(writer, job.rules);
+    stateShape.write(writer, job.state);
+    writer.count(job.place);
+    writer.count(job.addedAtMs);
+    writer.count(job.changedAtMs);
+    writer.count(job.dueAtMs);
+    writer.count(job.startsAtMs);
+    writer.count(job.expiresAtMs);
+    run.write(writer, job.run === neverRun ? undefined : job.run);
+    flow.write(writer, job.flow);
+    writer.count(job.tellsFrom);
+  },
+  read: reader => ({
+    number: reader.count(),
+    name: name.read(reader),
+    queue: queueName.read(reader),
+    type: queueName.read(reader),
+    group: groupName.read(reader),
+    payload: payload.read(reader),
+    priority: reader.count(),
+    rules: rules.read(reader),
+    state: stateShape.read(reader),
+    place: reader.count(),
+    addedAtMs: reader.count(),
+    changedAtMs: reader.count(),
+    dueAtMs: reader.count(),
+    startsAtMs: reader.count(),
+    expiresAtMs: reader.count(),
+    run: run.read(reader) ?? neverRun,
+    flow: flow.read(reader),
+    tellsFrom: reader.count(),
+  }),
+};
+
+type Row = { readonly is: 'job'; readonly job: JobRecord } | ({ readonly is: 'turn' } & GroupTurn);
+const rowShape = oneOf<Row>('is', {
+  job: { code: 1, shape: fields({ job: jobShape }) },
+  turn: { code: 2, shape: fields({ queue: queueName, group: groupName, turn: count() }) },
+});
+
+export const table = kept({
+  row: rowShape,
+  capture: (table: JobTable) => heldIn(table),
+  restore: rows => {
+    const table = new JobTable();
+    for (const row of rows) {
+      if (row.is === 'job') table.replace(undefined, row.job);
+      else table.setTurn(row.queue, row.group, row.turn);
+    }
+    return table;
+  },
+});
+
+function heldIn(table: JobTable): Iterable<Row> {
+  const held = table.hold();
+  const turns = table.turns();
+  return (function* rows(): Generator<Row> {
+    for (const [, job] of held) yield { is: 'job', job };
+    for (const turn of turns) yield { is: 'turn', ...turn };
+  })();
+}
+
+/** Only the place: what has happened before a snapshot is told by those who have seen it. */
+export const events = kept({
+  row: count({ min: 1 }),
+  capture: (events: Sequence<JobEvent>) => [events.end],
+  restore: rows => Sequence.emptyAt<JobEvent>(rows.at(-1) ?? 1),
+});
+
+export const configured = kept({
+  row: configuredShape,
+  capture: (configured: PersistentMap<Configured>) => valuesOf(configured),
+  restore: rows => PersistentMap.fromSorted(rows.map(row => [row.queue, row] as const)),
+});
+
+function* valuesOf(configured: PersistentMap<Configured>): Generator<Configured> {
+  for (const [, value] of configured.entries()) yield value;
+}

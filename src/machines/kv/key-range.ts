@@ -1,0 +1,23 @@
+import type { ByteString } from '../../common/codec/byte-string.ts';
+import type { ValuesOf } from '../../common/codec/codec.ts';
+import type { range } from './read-range.ts';
+
+export type KeyRangeQuery = ValuesOf<typeof range.takes>;
+
+/** The query for all keys as they are now, with values, ascending; but for what is `wanted`. */
+export const keyRange = (
+  wanted: Partial<KeyRangeQuery> & Pick<KeyRangeQuery, 'limit'>,
+): KeyRangeQuery => ({
+  start: '' as ByteString,
+  end: '' as ByteString,
+  revision: 0,
+  withValues: true,
+  countOnly: false,
+  sort: 'key',
+  isDescending: false,
+  createdFrom: 0,
+  createdThrough: 0,
+  modifiedFrom: 0,
+  modifiedThrough: 0,
+  ...wanted,
+});

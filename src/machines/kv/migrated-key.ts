@@ -1,0 +1,20 @@
+import { type ByteString, endOfKey, endOfPrefix } from '../../common/codec/byte-string.ts';
+import { byteString } from '../../common/codec/codecs.ts';
+import { keyMaxBytes } from './item.ts';
+
+/**
+ * The upgrade from 0.1.0 prepends byte 1 to keys that start with byte 0, so a stored key can exceed
+ * the limit by one byte. Such a key can be read, watched and deleted, but not written.
+ */
+export const storedKeyMaxBytes = keyMaxBytes + 1;
+export const storedKeyShape = byteString({ min: 1, max: storedKeyMaxBytes });
+
+export const isLongMigratedKey = (key: ByteString): boolean =>
+  key.length === storedKeyMaxBytes && key.startsWith('\u0001');
+
+/**
+ * The end of the range that contains only `key`. Appending a byte to a key of the maximum length
+ * would exceed the limit of a bound in the log. No key extends it, so its prefix range is the same.
+ */
+export const endOfStoredKey = (key: ByteString): ByteString =>
+  key.length < storedKeyMaxBytes ? endOfKey(key) : endOfPrefix(key);

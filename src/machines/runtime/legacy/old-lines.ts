@@ -1,0 +1,66 @@
+import { bytesOf, endOfKey } from '../../../common/codec/byte-string.ts';
+import type { Condition, Operation } from '../registry.ts';
+import type { Transaction } from '../transaction.ts';
+import {
+  isTransaction,
+  type OldComparison,
+  type OldOperation,
+  type OldTransaction,
+} from './old-transaction.ts';
+
+/** What stood behind `TXN` in the records of version 0.1, as a transaction of today. */
+export function transactionOfOldLine(parts: OldTransaction): Transaction | undefined {
+  if (!isTransaction(parts)) return undefined;
+  const { compare, success, failure } = parts;
+  return {
+    compare: compare.map(conditionOf),
+    success: success.map(operationOf),
+    failure: failure.map(operationOf),
+  };
+}
+
+function conditionOf(comparison: OldComparison): Condition {
+  if (comparison.what === 'token') {
+    return { on: 'keys.token', lock: comparison.lock, token: comparison.token };
+  }
+  const { key, is } = comparison;
+  const range = { start: key, end: endOfKey(key), is };
+  if (comparison.what === 'value') return { on: 'keys.value', ...range, value: comparison.value };
+  return { on: `keys.${comparison.what}`, ...range, number: comparison.number };
+}
+
+function operationOf(operation: OldOperation): Operation {
+  switch (operation.op) {
+    case 'set': {
+      const { key, value, type, ttlMs } = operation;
+      return { op: 'keys.put', key, value, type, ttlMs, lease: undefined, wantsPrevious: false };
+    }
+    case 'delete': {
+      const { key: start } = operation;
+      return { op: 'keys.delete', start, end: endOfKey(start), wantsPrevious: false };
+    }
+    case 'get':
+    case 'look': {
+      const { key: start } = operation;
+      return { op: 'keys.range', start, end: endOfKey(start), limit: 1, withValues: false };
+    }
+    case 'add':
+      return { op: 'keys.add', key: operation.key, by: operation.by };
+    case 'append': {
+      const { batchId, count, data } = operation;
+      return { op: 'journal.append', batchId, count, data: bytesOf(data) };
+    }
+    case 'acquire': {
+      const { lock, holder, ttlMs } = operation;
+      return { op: 'keys.acquire', lock, holder, ttlMs, lease: undefined, waits: false };
+    }
+    case 'renew': {
+      const { lock, token, ttlMs } = operation;
+      return { op: 'keys.renew', lock, token, ttlMs };
+    }
+    case 'release':
+      return { op: 'keys.release', lock: operation.lock, token: operation.token };
+    case 'guard':
+      return { op: 'keys.guard', lock: operation.lock, token: operation.token };
+  }
+}

@@ -1,0 +1,63 @@
+import type { States } from '../contract/draft.ts';
+import { type KeysState, keysSlot } from '../kv/state.ts';
+import type { IdempotencyKeys } from './idempotency-keys.ts';
+import { machines } from './registry.ts';
+import { type Sessions, sessionsMemoryBytes } from './sessions.ts';
+
+/** The parts of the replicated state that the quota covers. */
+export type MeteredState = {
+  readonly quotaBytes: number | undefined;
+  readonly states: States;
+  readonly sessions: Sessions;
+  readonly idempotency: IdempotencyKeys;
+};
+
+/** Clients cannot delete these kinds of state, so each is limited to a fraction of the quota. */
+const quotaShares = { history: 1 / 8, results: 1 / 8, idempotency: 1 / 4 } as const;
+
+/** The most that one kind of state may use. Infinite while there is no quota. */
+export const quotaShareBytes = (
+  { quotaBytes = Number.POSITIVE_INFINITY }: Pick<MeteredState, 'quotaBytes'>,
+  kind: keyof typeof quotaShares,
+): number => Math.ceil(quotaBytes * quotaShares[kind]);
+
+/**
+ * History counts at its limit, not at its current size. Otherwise a delete would free nothing,
+ * because it only moves the value into the history.
+ */
+export function historyReserveBytes(state: MeteredState): number {
+  const { limits } = state.states[keysSlot.name] as KeysState;
+  return Math.min(limits.bytesMax, quotaShareBytes(state, 'history'));
+}
+
+/** Estimated memory of all state machines. */
+export function machinesBytes(states: States): number {
+  let bytes = 0;
+  for (const { name, memoryBytes } of machines) bytes += memoryBytes(states[name] ?? {});
+  return bytes;
+}
+
+/** Estimated memory of the history, the sessions and the idempotency records. */
+export const bookkeepingBytes = (state: MeteredState): number =>
+  historyReserveBytes(state) +
+  sessionsMemoryBytes(state.sessions) +
+  state.idempotency.uses.sizeBytes;
+
+/** Everything that counts against the quota. */
+export const usedBytes = (state: MeteredState): number =>
+  machinesBytes(state.states) + bookkeepingBytes(state);
+
+/** Usage in total and by kind. `quotaBytes` is 0 while there is no quota. */
+export const memoryMetrics = (state: MeteredState): Readonly<Record<string, number>> => ({
+  quotaBytes: state.quotaBytes ?? 0,
+  usedBytes: usedBytes(state),
+  historyBytes: historyReserveBytes(state),
+  sessionsBytes: sessionsMemoryBytes(state.sessions),
+  idempotencyBytes: state.idempotency.uses.sizeBytes,
+  ...Object.fromEntries(
+    machines.map(({ name, memoryBytes }) => [
+      `${name}Bytes`,
+      memoryBytes(state.states[name] ?? {}),
+    ]),
+  ),
+});

@@ -1,0 +1,191 @@
+import { MalformedBytes } from '../../common/codec/byte-reader.ts';
+import {
+  type ByteString,
+  byteStringOf,
+  endOfKey,
+  utf8BytesOf,
+} from '../../common/codec/byte-string.ts';
+import { decode, encode } from '../../common/codec/codec.ts';
+import { UnfinishedLine, wordsOf } from '../../common/tokenize.ts';
+import { transactionOfJson } from './command-text.ts';
+import { transactionOfOldLine } from './legacy/old-lines.ts';
+import type { OldTransaction } from './legacy/old-transaction.ts';
+import type { Condition, Operation } from './registry.ts';
+import { only, type Transaction, transactionShape } from './transaction.ts';
+
+/** A line that no server of ours writes; the message says what is wrong with it. */
+export class UnreadableLine extends Error {
+  override readonly name = 'UnreadableLine';
+}
+
+/** What a line of logs.txt asks for again; undefined when it left nothing that could be kept. */
+export type RestoredCommand =
+  | { readonly type: 'transact'; readonly transaction: Transaction }
+  | { readonly type: 'putAll'; readonly data: Uint8Array };
+
+/** Before what shares an entry with the line before it. */
+export const sameEntryMark = '&';
+
+const withoutTrace = new Set([
+  'NO-OP',
+  'SESSION',
+  'TICK',
+  'LEVEL',
+  'QUOTA',
+  'MALFORMED',
+  'REPEATED',
+  'REFUSED',
+  'GET',
+  'GET_RAW',
+  'KEYS',
+  'KEYS_RAW',
+  'COMPACT',
+  'KEEP',
+]);
+/**
+ * Not restored: who held something cannot know that the cluster is another one; and what the
+ * records say of a job is not what has come of it.
+ */
+const held = new Set([
+  'JOBS',
+  'ACQUIRE',
+  'RENEW',
+  'RELEASE',
+  'LEAVE',
+  'GUARD',
+  'GRANT',
+  'REVOKE',
+  'EXPIRE',
+  'CHECKPOINT',
+]);
+
+const heldOperations: ReadonlySet<string> = new Set<Operation['op']>([
+  'keys.acquire',
+  'keys.renew',
+  'keys.release',
+  'keys.leave',
+  'keys.guard',
+  'leases.grant',
+  'leases.revoke',
+  'leases.expire',
+]);
+const heldConditions: ReadonlySet<string> = new Set<Condition['on']>([
+  'keys.token',
+  'keys.lease',
+  'leases.alive',
+]);
+
+/**
+ * What stands in the records has had its effect, so whoever was to hold a lock or a lease did. In
+ * the new cluster nobody does, and all of the transaction would be refused.
+ */
+function withoutHolds({ compare, success, failure }: Transaction): Transaction {
+  const isLeft = (operation: Operation): boolean =>
+    !operation.op.startsWith('jobs.') &&
+    !heldOperations.has(operation.op) &&
+    !(operation.op === 'keys.put' && operation.lease !== undefined);
+  return {
+    compare: compare.filter(({ on }) => !heldConditions.has(on) && !on.startsWith('jobs.')),
+    success: success.filter(isLeft),
+    failure: failure.filter(isLeft),
+  };
+}
+
+/** Reads a line as `commandTexts` writes it, with the term at its end. */
+export function restoredCommand(line: string): RestoredCommand | undefined {
+  const words = split(line);
+  if (words[0] === sameEntryMark) words.shift();
+  const term = words.pop();
+  if (term === undefined || !/^\d+$/.test(term)) {
+    throw new UnreadableLine('there is no term at its end');
+  }
+  const [name = '', ...rest] = words;
+  if (withoutTrace.has(name) || held.has(name)) return undefined;
+  if (name === 'PUT_ALL') {
+    return { type: 'putAll', data: Buffer.from(rest[0] ?? '', 'utf8') };
+  }
+  const transaction = transactionOf(name, rest);
+  return transaction && { type: 'transact', transaction };
+}
+
+function split(line: string): string[] {
+  try {
+    return wordsOf(line);
+  } catch (error) {
+    if (error instanceof UnfinishedLine) throw new UnreadableLine(error.message);
+    throw error;
+  }
+}
+
+function transactionOf(name: string, words: readonly string[]): Transaction | undefined {
+  try {
+    if (name === 'TXN') return checked(withoutHolds(parsed(words[0])));
+    const operation = operationOf(name, words);
+    return operation && checked(only(operation));
+  } catch (error) {
+    const isOfLine = error instanceof MalformedBytes || error instanceof TypeError;
+    if (!isOfLine && !(error instanceof RangeError)) throw error;
+    throw new UnreadableLine(`${name} is not followed by what it needs`);
+  }
+}
+
+/** Whoever has read it need not check it again. Throws what the codec throws. */
+const checked = (transaction: Transaction): Transaction =>
+  decode(transactionShape, encode(transactionShape, transaction));
+
+function operationOf(name: string, words: readonly string[]): Operation | undefined {
+  const [first = '', second = '', ...rest] = words;
+  const text = utf8BytesOf;
+  const raw = (base64: string): ByteString => byteStringOf(Buffer.from(base64, 'base64'));
+  switch (name) {
+    case 'SET':
+      return put(text(first), text(second), rest);
+    case 'SET_BASE64':
+      return put(text(first), raw(second), rest);
+    case 'SET_RAW':
+      return put(raw(first), raw(second), rest);
+    case 'DEL':
+      return remove(text(first), endOfKey(text(first)));
+    case 'DEL_RAW':
+      return remove(raw(first), endOfKey(raw(first)));
+    case 'DEL_RANGE':
+      return remove(text(first), text(second));
+    case 'DEL_RANGE_RAW':
+      return remove(raw(first), raw(second));
+    case 'INCR':
+      return { op: 'keys.add', key: text(first), by: Number(second) };
+    case 'INCR_RAW':
+      return { op: 'keys.add', key: raw(first), by: Number(second) };
+    default:
+      throw new UnreadableLine(`"${name}" is no operation`);
+  }
+}
+
+/** TYPE and TTL; a time to live begins anew. What hung on a lease is gone with it. */
+function put(key: ByteString, value: ByteString, words: readonly string[]): Operation | undefined {
+  const qualities = new Map<string, string>();
+  for (let place = 0; place < words.length; place += 2) {
+    qualities.set(words[place] ?? '', words[place + 1] ?? '');
+  }
+  if (qualities.has('LEASE')) return undefined;
+  const ttl = qualities.get('TTL');
+  const type = qualities.get('TYPE') ?? 'text/plain';
+  const ttlMs = ttl === undefined ? undefined : Number(ttl);
+  return { op: 'keys.put', key, value, type, ttlMs, lease: undefined, wantsPrevious: false };
+}
+
+const remove = (start: ByteString, end: ByteString): Operation => ({
+  op: 'keys.delete',
+  start,
+  end,
+  wantsPrevious: false,
+});
+
+function parsed(text: string | undefined): Transaction {
+  try {
+    const parts = transactionOfJson(text ?? '');
+    return transactionOfOldLine(parts as OldTransaction) ?? (parts as Transaction);
+  } catch {
+    throw new UnreadableLine('TXN is not followed by a transaction in JSON');
+  }
+}

@@ -1,0 +1,111 @@
+import { quotaAbortReason } from '../../common/errors/quota-error.ts';
+import { Aborted, type Draft } from '../contract/draft.ts';
+import { jobsSlot } from '../jobs/state.ts';
+import { compacted, keysSlot, newestRevision } from '../kv/state.ts';
+import { servicesSlot } from '../services/state.ts';
+import {
+  bookkeepingBytes,
+  historyReserveBytes,
+  type MeteredState,
+  machinesBytes,
+} from './memory-usage.ts';
+import type { Operation } from './registry.ts';
+import type { Transaction } from './transaction.ts';
+
+/** Job results, errors and progress may fill the state up to this multiple of the quota. */
+const jobOutputFactor = 1.25;
+/** Job output up to this size is always accepted, so workers can drain a queue of any size. */
+const smallOutputMaxBytes = 256;
+const unlimited = Number.POSITIVE_INFINITY;
+
+/** These free memory, keep existing work running, or only fill a table of bounded size. */
+const exemptOperations: ReadonlySet<Operation['op']> = new Set([
+  'jobs.claim',
+  'jobs.steer',
+  'jobs.steerMany',
+  'journal.append',
+  'keys.compact',
+  'keys.delete',
+  'keys.guard',
+  'keys.leave',
+  'keys.range',
+  'keys.release',
+  'keys.renew',
+  'leases.expire',
+  'leases.revoke',
+  'schedules.remove',
+  'services.begin',
+  'services.configure',
+  'services.leave',
+  'services.mark',
+  'services.move',
+  'services.remove',
+  'services.renew',
+  'services.report',
+  'services.restart',
+] as const);
+
+/**
+ * Creates the quota check for a transaction that has not started yet. The check throws Aborted if
+ * the transaction has grown the state and the result exceeds the quota.
+ *
+ * The check runs during apply, after deduplication, against a quota from the log. So all replicas
+ * agree, writes in flight cannot overshoot, and a retry of a committed write gets its first result.
+ */
+export function createQuotaCheck(
+  state: MeteredState,
+  { success, failure }: Transaction,
+): ((draft: Draft) => void) | undefined {
+  const { quotaBytes } = state;
+  if (quotaBytes === undefined) return undefined;
+  const beforeBytes = machinesBytes(state.states);
+  return draft => {
+    const afterBytes = machinesBytes(draft.states);
+    if (afterBytes <= beforeBytes) return;
+    const neededBytes = afterBytes + bookkeepingBytes(state);
+    const exceeds = (operation: Operation): boolean =>
+      neededBytes > quotaBytes * limitFactor(draft, operation);
+    if (neededBytes > quotaBytes && (draft.succeeded ? success : failure).some(exceeds)) {
+      throw new Aborted(quotaAbortReason(neededBytes, quotaBytes));
+    }
+    reclaimHistory(draft, historyReserveBytes(state) + Math.max(0, quotaBytes - neededBytes));
+  };
+}
+
+/**
+ * History keeps its newest revision regardless of size, so a large range delete frees nothing until
+ * the next write to a key. Compact that revision as soon as other state needs its memory.
+ */
+function reclaimHistory(draft: Draft, availableBytes: number): void {
+  const keys = draft.get(keysSlot);
+  if (keys.history.bytes <= availableBytes) return;
+  draft.set(keysSlot, compacted(keys, newestRevision(keys)));
+}
+
+/** The multiple of the quota up to which an operation may grow the state. */
+function limitFactor(draft: Draft, operation: Operation): number {
+  switch (operation.op) {
+    case 'jobs.finish':
+      return hasLargeOutput(operation) ? jobOutputFactor : unlimited;
+    case 'jobs.settle':
+      return operation.words.some(hasLargeOutput) ? jobOutputFactor : unlimited;
+    case 'jobs.configure':
+      // An operator must be able to pause a queue that has jobs, or shorten its retention.
+      return draft.get(jobsSlot).table.queue(operation.queue) === undefined ? 1 : unlimited;
+    case 'services.scale':
+      // Scaling down grows the state at first: it keeps the previous plan for a rollback.
+      return addsInstances(draft) ? 1 : unlimited;
+    default:
+      return exemptOperations.has(operation.op) ? unlimited : 1;
+  }
+}
+
+type JobOutput = { readonly id: string } & {
+  readonly [Field in 'result' | 'error' | 'progress']?: string | undefined;
+};
+
+const hasLargeOutput = ({ result, error, progress }: JobOutput): boolean =>
+  (result ?? error ?? progress ?? '').length > smallOutputMaxBytes;
+
+const addsInstances = (draft: Draft): boolean =>
+  draft.get(servicesSlot).instances.size > draft.before(servicesSlot).instances.size;

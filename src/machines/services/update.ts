@@ -1,0 +1,13 @@
+import type { Draft } from '../contract/draft.ts';
+import { Fleet } from './fleet.ts';
+import { settle } from './reconcile.ts';
+import { servicesSlot } from './state.ts';
+
+/** Changes what there is, and does what follows from that. */
+export function changeFleet<Result>(draft: Draft, change: (fleet: Fleet) => Result): Result {
+  const fleet = new Fleet(draft.get(servicesSlot), draft.at, () => draft.nextToken());
+  const result = change(fleet);
+  settle(fleet);
+  draft.set(servicesSlot, fleet.finish());
+  return result;
+}

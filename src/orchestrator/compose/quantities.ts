@@ -1,0 +1,57 @@
+import { z } from 'zod';
+import { mebibyte } from '../../common/types.ts';
+
+/* Times, sizes and counts as compose writes them. */
+
+const millisecondsPer: Readonly<Record<string, number>> = {
+  ms: 1,
+  s: 1000,
+  m: 60_000,
+  h: 3_600_000,
+};
+const durationMaxMs = 3_600_000;
+const durationError = 'expected a duration such as "10s"';
+
+/** `1m30s`; in milliseconds. */
+export const duration = z
+  .string({ error: durationError })
+  .regex(/^(?:\d{1,9}(?:ms|s|m|h))+$/, { error: durationError })
+  .transform(text =>
+    [...text.matchAll(/(\d+)(ms|s|m|h)/g)].reduce(
+      (sum, [, count, unit = 'ms']) => sum + Number(count) * (millisecondsPer[unit] ?? 1),
+      0,
+    ),
+  )
+  .refine(ms => ms <= durationMaxMs, { error: 'expected at most an hour' });
+
+const bytesPer: Readonly<Record<string, number>> = {
+  b: 1,
+  k: 1024,
+  m: mebibyte,
+  g: 1024 * mebibyte,
+};
+const memoryMaxMib = 1024 * 1024;
+const memoryError = 'expected an amount such as "64M"';
+
+/** `64M`, or bytes; in mebibytes. */
+export const memory = z
+  .union([z.string(), z.number()], { error: memoryError })
+  .transform(String)
+  .refine(text => /^\d+(?:\.\d+)?(?:[bkmg]b?)?$/i.test(text), { error: memoryError })
+  .transform(text => {
+    const unit = /[bkmg]/i.exec(text)?.[0].toLowerCase() ?? 'b';
+    return Math.ceil((Number.parseFloat(text) * (bytesPer[unit] ?? 1)) / mebibyte);
+  })
+  .refine(mib => mib <= memoryMaxMib, { error: 'expected at most 1024G' });
+
+const cpusError = 'expected a number such as 0.5';
+const cpusMax = 1024;
+const cpuMillePerCpu = 1000;
+
+/** `0.5`; in thousandths of a processor. */
+export const cpus = z
+  .union([z.string(), z.number()], { error: cpusError })
+  .transform(String)
+  .refine(text => /^\d+(?:\.\d+)?$/.test(text), { error: cpusError })
+  .refine(text => Number(text) <= cpusMax, { error: `expected 0 to ${cpusMax}` })
+  .transform(text => Math.round(cpuMillePerCpu * Number(text)));

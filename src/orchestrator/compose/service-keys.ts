@@ -1,0 +1,186 @@
+import { constants } from 'node:os';
+import { z } from 'zod';
+import { whole } from '../../common/errors/validation-message.ts';
+import { commandWords } from './command.ts';
+import { deployKeys, replicas } from './deploy-keys.ts';
+import { healthcheck } from './health.ts';
+import { ignored, keys, refused, supported } from './keys.ts';
+import { texts, variables } from './lists.ts';
+import { listed } from './names.ts';
+import { exposedPorts, publishedPorts } from './ports.ts';
+import { cpus, duration, memory } from './quantities.ts';
+import { absolutePath, mounts, usedFiles } from './volumes.ts';
+
+const flag = z.boolean({ error: 'expected true or false' });
+const line = z.string({ error: 'expected a text' }).min(1, { error: 'expected a text' });
+const signalError = 'expected a signal such as "SIGTERM"';
+const signal = z
+  .string({ error: signalError })
+  .transform(name => (name.startsWith('SIG') ? name : `SIG${name}`))
+  .refine(name => Object.hasOwn(constants.signals, name), { error: signalError });
+
+/** `on-failure:5` as `on-failure`: it is tried again and again. */
+const withoutCount = (restart: unknown): unknown =>
+  typeof restart === 'string' ? restart.replace(/^(on-failure):\d+$/, '$1') : restart;
+
+const ownName = 'instances have names of their own';
+const ownNetwork = 'networks are as the engine makes them';
+const noTerminal = 'nobody sits before it';
+const engineChoice = 'the engine of the server decides';
+const memoryLimit = 'only `memory` is limited';
+const cpuLimit = 'only `cpus` is limited';
+
+const conditions = [
+  'service_started',
+  'service_healthy',
+  'service_completed_successfully',
+] as const;
+const dependency = keys({
+  condition: supported(
+    z
+      .enum(conditions, { error: `expected ${conditions.map(name => `"${name}"`).join(', ')}` })
+      .default('service_started'),
+  ),
+  required: ignored('what stands in the document is there'),
+  restart: ignored('what belongs together is started anew together'),
+});
+
+const membership = keys({
+  aliases: ignored('services find each other by their names'),
+  ipv4_address: ignored(ownNetwork),
+  ipv6_address: ignored(ownNetwork),
+  link_local_ips: ignored(ownNetwork),
+  mac_address: ignored(ownNetwork),
+  interface_name: ignored(ownNetwork),
+  driver_opts: refused('own namespaces'),
+  gw_priority: ignored(ownNetwork),
+  priority: ignored(ownNetwork),
+});
+
+/** What runs, and with what. */
+const running = {
+  image: supported(line.optional(), 'an allowed one'),
+  command: supported(commandWords.optional(), 'a list, or a line that no shell reads'),
+  entrypoint: supported(commandWords.optional(), 'as `command`'),
+  environment: supported(
+    variables('expected {"NAME": "value"} or ["NAME=value"]').default({}),
+    'a list or an object',
+  ),
+  working_dir: supported(line.optional(), 'of a process, below its own folder'),
+  user: supported(
+    z
+      .union([line, whole('a user', 0, 2 ** 32 - 1)])
+      .transform(String)
+      .optional(),
+  ),
+  init: supported(flag.default(false)),
+  labels: supported(
+    variables('expected {"name": "value"} or ["name=value"]').default({}),
+    'a list or an object',
+  ),
+  healthcheck: supported(healthcheck.optional()),
+  restart: supported(
+    z
+      .preprocess(
+        value => (value === false ? 'no' : withoutCount(value)),
+        z.enum(['always', 'unless-stopped', 'on-failure', 'no'], {
+          error: 'expected "always", "unless-stopped", "on-failure" or "no"',
+        }),
+      )
+      .optional(),
+    '`always`, unless it says otherwise; the number of `on-failure:5` has no effect',
+  ),
+  stop_grace_period: supported(duration.default(10_000)),
+  stop_signal: supported(signal.default('SIGTERM')),
+  depends_on: supported(listed('services', dependency).default({}), 'a list or an object'),
+  deploy: supported(deployKeys.optional()),
+  scale: supported(replicas.optional(), 'as `deploy.replicas`'),
+  cpus: supported(cpus.optional(), 'as `deploy.resources.limits.cpus`'),
+  mem_limit: supported(memory.optional(), 'as `deploy.resources.limits.memory`'),
+  'x-drain': supported(
+    duration.optional(),
+    'how long those who are connected to the old instance may go on; 2 s',
+  ),
+  'x-fence': supported(
+    z.literal('keep', { error: 'expected "keep"' }).optional(),
+    '`keep`: rather two than none, when its server is cut off',
+  ),
+};
+
+/** What it reaches, and how it is reached. */
+const reaching = {
+  ports: supported(publishedPorts.default([]), 'short and long form, ranges; from 1024 on'),
+  expose: supported(exposedPorts.default([]), 'numbers and ranges'),
+  networks: supported(listed('networks', membership).default({}), 'a list or an object'),
+  volumes: supported(
+    mounts.default([]),
+    'short and long form: those that have a name, and allowed paths',
+  ),
+  tmpfs: supported(
+    texts('expected a path, or a list of paths')
+      .pipe(
+        z.array(
+          z
+            .string()
+            .transform(text => text.split(':')[0])
+            .pipe(absolutePath),
+        ),
+      )
+      .default([]),
+    'without options',
+  ),
+  read_only: supported(flag.default(false)),
+  secrets: supported(usedFiles.default([]), 'short and long form'),
+  configs: supported(usedFiles.default([]), 'short and long form'),
+};
+
+const withoutEffect = {
+  ...{ container_name: ignored(ownName), hostname: ignored(ownName), domainname: ignored(ownName) },
+  ...{ annotations: ignored('use `labels`'), attach: ignored('`service logs` shows what it says') },
+  ...{ logging: ignored('the server keeps what it says'), platform: ignored(engineChoice) },
+  ...{ pull_policy: ignored(engineChoice), runtime: ignored(engineChoice) },
+  ...{ isolation: ignored(engineChoice), storage_opt: ignored(engineChoice) },
+  ...{ stdin_open: ignored(noTerminal), tty: ignored(noTerminal) },
+  ...{ dns: ignored(ownNetwork), dns_opt: ignored(ownNetwork), dns_search: ignored(ownNetwork) },
+  ...{ extra_hosts: ignored(ownNetwork), mac_address: ignored(ownNetwork) },
+  links: ignored('services of a network find each other by their names'),
+  cap_drop: ignored('it has no capabilities to begin with'),
+  ...{ mem_reservation: ignored(memoryLimit), mem_swappiness: ignored(memoryLimit) },
+  ...{ memswap_limit: ignored(memoryLimit), shm_size: ignored(memoryLimit) },
+  ...{
+    cpu_count: ignored(cpuLimit),
+    cpu_percent: ignored(cpuLimit),
+    cpu_shares: ignored(cpuLimit),
+  },
+  ...{ cpu_period: ignored(cpuLimit), cpu_quota: ignored(cpuLimit), cpuset: ignored(cpuLimit) },
+  ...{ pids_limit: ignored(cpuLimit), blkio_config: ignored(cpuLimit), ulimits: ignored(cpuLimit) },
+};
+
+/** What is so anyway. */
+const hasNoNewRights = (value: unknown): boolean =>
+  [value ?? []].flat().every(one => /^no-new-privileges(?::true)?$/.test(String(one)));
+
+const forbidden = {
+  ...{ privileged: refused('no more rights'), cap_add: refused('no more rights') },
+  ...{ devices: refused('no more rights'), device_cgroup_rules: refused('no more rights') },
+  ...{ gpus: refused('no more rights'), group_add: refused('no more rights') },
+  ...{
+    security_opt: refused('no more rights', hasNoNewRights),
+    sysctls: refused('no more rights'),
+  },
+  ...{ oom_kill_disable: refused('no more rights'), oom_score_adj: refused('no more rights') },
+  ...{ credential_spec: refused('no more rights'), use_api_socket: refused('no more rights') },
+  ...{ network_mode: refused('own namespaces'), pid: refused('own namespaces') },
+  ...{ ipc: refused('own namespaces'), uts: refused('own namespaces') },
+  ...{ userns_mode: refused('own namespaces'), cgroup: refused('own namespaces') },
+  ...{ cgroup_parent: refused('own namespaces'), volumes_from: refused('own namespaces') },
+  ...{ external_links: refused('own namespaces') },
+  ...{ build: refused('whole document'), develop: refused('whole document') },
+  ...{ extends: refused('whole document'), env_file: refused('whole document') },
+  ...{ label_file: refused('whole document'), profiles: refused('whole document') },
+  ...{ provider: refused('whole document') },
+  ...{ post_start: refused('whole document'), pre_stop: refused('whole document') },
+};
+
+export const serviceKeys = keys({ ...running, ...reaching, ...withoutEffect, ...forbidden });
+export type WrittenService = z.output<typeof serviceKeys>;

@@ -1,0 +1,92 @@
+import type { ClusterClient } from '../../client/cluster-client.ts';
+import { cutText } from '../../common/codec/byte-string.ts';
+import type { Workloads } from '../../config/cluster-configuration.ts';
+import type { NodeStanding } from '../../machines/services/node.ts';
+import type { Home } from '../drivers/container/container-labels.ts';
+import { DockerDriver } from '../drivers/container/docker-driver.ts';
+import { KubernetesDriver } from '../drivers/container/kubernetes-driver.ts';
+import { MockDriver } from '../drivers/mock-driver.ts';
+import { ProcessDriver } from '../drivers/process/process-driver.ts';
+import type { Driver } from '../spec/driver.ts';
+
+type DriverName = NonNullable<Workloads['drivers']>[number];
+
+const lookEveryMs = 10_000;
+const askTimeoutMs = 5000;
+const noteMaxBytes = 100;
+
+/** Those that are wanted, and those that may have run something before they were not any more. */
+export function driversOf(
+  { drivers: wanted, allow }: Workloads,
+  home: Home,
+  isThere: (deployment: string) => Promise<boolean>,
+): ReadonlyMap<DriverName, Driver> {
+  const { folder, node } = home;
+  const { commands, images } = allow;
+  const drivers = new Map<DriverName, Driver>([
+    ['process', new ProcessDriver({ folder, node, commands })],
+    ['docker', new DockerDriver({ home, allow, hasDeployment: isThere })],
+  ]);
+  if (wanted?.includes('kubernetes') === true) {
+    drivers.set('kubernetes', new KubernetesDriver({ home, images }));
+  }
+  if (wanted?.includes('mock') === true) drivers.set('mock', new MockDriver());
+  return drivers;
+}
+
+/** What the configuration names; else whatever something is allowed for on this machine. */
+export function wantedDrivers({ drivers, allow }: Workloads): readonly DriverName[] {
+  if (drivers !== undefined) return drivers;
+  const containers = allow.images.length === 0 ? [] : (['docker'] as const);
+  // Alone, it says what is missing.
+  const hasProcesses = allow.commands.length > 0 || containers.length === 0;
+  return [...(hasProcesses ? (['process'] as const) : []), ...containers];
+}
+
+export async function hasDeployment(client: ClusterClient, name: string): Promise<boolean> {
+  const byLease = { consistency: 'lease' } as const;
+  const { answer } = await client.query('services.get', { name }, byLease, askTimeoutMs);
+  return answer.found !== undefined;
+}
+
+/** Which drivers can run something now: an engine may be started later than its server. */
+export class UsableDrivers {
+  readonly #drivers: readonly (readonly [string, Driver])[];
+  readonly #problems = new Map<string, string | undefined>();
+  readonly #notes = new Map<string, string>();
+  readonly #timer: NodeJS.Timeout;
+
+  constructor(drivers: ReadonlyMap<DriverName, Driver>, wanted: readonly DriverName[]) {
+    this.#drivers = [...drivers].filter(([name]) => wanted.includes(name));
+    this.#timer = setInterval(() => this.#look(), lookEveryMs).unref();
+    this.#look();
+  }
+
+  get names(): string[] {
+    return this.#drivers
+      .map(([name]) => name)
+      .filter(name => this.#problems.has(name) && this.#problems.get(name) === undefined);
+  }
+
+  /** Of each, its version, or why it can run nothing now. */
+  get notes(): NodeStanding['driverNotes'] {
+    return Array.from(this.#notes, ([driver, note]) => ({ driver, note }));
+  }
+
+  stop(): void {
+    clearInterval(this.#timer);
+  }
+
+  /** Each for itself: one that is slow must not keep the others waiting. */
+  #look(): void {
+    for (const [name, driver] of this.#drivers) this.#lookAt(name, driver).catch(() => undefined);
+  }
+
+  async #lookAt(name: string, driver: Driver): Promise<void> {
+    const problem = await driver.problem();
+    if (this.#problems.has(name) && this.#problems.get(name) === problem) return;
+    this.#notes.set(name, cutText(problem ?? (await driver.version()), noteMaxBytes));
+    this.#problems.set(name, problem);
+    if (problem !== undefined) process.stderr.write(`no driver ${name}: ${problem}\n`);
+  }
+}

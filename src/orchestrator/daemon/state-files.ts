@@ -1,0 +1,60 @@
+import { readFileSync } from 'node:fs';
+import { join } from 'node:path';
+import { setTimeout as wait } from 'node:timers/promises';
+import { StartupError } from '../../common/errors/startup-error.ts';
+import { tryLock } from '../../storage/fs/flock.ts';
+import type { AgentMemory, AgentOptions } from '../agent/agent.ts';
+import { overwrite } from '../drivers/overwrite.ts';
+import { startOf } from '../drivers/process/process-record.ts';
+import { bootId } from '../drivers/process/process-table.ts';
+
+/* What an agent leaves in the folder of its server, for the one that comes next. */
+
+/** A killed process closes its files shortly after it appears dead. */
+const lockTimeoutMs = 2000;
+
+type Owner = { readonly pid: number; readonly startedAt: string | undefined };
+
+/** Only one agent keeps the services of a server; the one of a server that was killed lives on. */
+export async function takeOver(folder: string): Promise<void> {
+  const path = join(folder, 'agent.json');
+  const write = (owner: Owner): void => overwrite(path, JSON.stringify(owner));
+  const { pid = 0, startedAt } = (readJson(path) ?? {}) as Partial<Owner>;
+  // Where we cannot write we cannot stay, and nobody but the one before would end what runs.
+  write({ pid, startedAt });
+  const isAlive = (): boolean => startedAt !== undefined && startOf(pid) === startedAt;
+  if (isAlive()) process.kill(pid, 'SIGKILL');
+  while (isAlive()) await wait(10);
+  await lockUntilExit(folder);
+  write({ pid: process.pid, startedAt: startOf(process.pid) });
+}
+
+/** An agent in another PID namespace can be neither seen nor killed, but its lock is visible. */
+async function lockUntilExit(folder: string): Promise<void> {
+  const deadlineMs = performance.now() + lockTimeoutMs;
+  while (tryLock(folder, 'exclusive') === undefined) {
+    if (performance.now() > deadlineMs) {
+      throw new StartupError(
+        `${folder} is in use by another agent, probably in another container; stop that agent`,
+      );
+    }
+    await wait(10);
+  }
+}
+
+export function memoryIn(folder: string): Pick<AgentOptions, 'boot' | 'memory' | 'keepMemory'> {
+  const path = join(folder, 'memory.json');
+  return {
+    boot: bootId(),
+    memory: readJson(path) as AgentMemory | undefined,
+    keepMemory: memory => overwrite(path, JSON.stringify(memory)),
+  };
+}
+
+function readJson(path: string): unknown {
+  try {
+    return JSON.parse(readFileSync(path, 'utf8'));
+  } catch {
+    return undefined;
+  }
+}

@@ -1,0 +1,105 @@
+import type { ContainerCreateOptions } from 'dockerode';
+import type { ServiceWork } from '../../spec/unit-spec.ts';
+
+/* What an engine would be asked for, in the words of compose. */
+
+const conditions = {
+  started: 'service_started',
+  healthy: 'service_healthy',
+  completed: 'service_completed_successfully',
+} as const;
+const nanosecondsPerSecond = 1e9;
+
+export type ComposeParts = {
+  readonly services: readonly {
+    readonly service: ServiceWork;
+    readonly request: ContainerCreateOptions;
+    readonly networks: readonly string[];
+  }[];
+  readonly networks: readonly string[];
+  readonly volumes: readonly string[];
+  readonly labels: Readonly<Record<string, string>>;
+  readonly pull: boolean;
+  /** For whoever finds the file. */
+  readonly note: object;
+};
+
+export function composeFile({ services, note, ...parts }: ComposeParts): string {
+  const { networks, volumes, labels, pull } = parts;
+  const named = (names: readonly string[]): object =>
+    Object.fromEntries(names.map(name => [name, { name, labels }]));
+  const file = {
+    services: Object.fromEntries(
+      services.map(({ service, request, networks: own }) => [
+        service.name,
+        { ...serviceOf(service, request), ...policyOf(pull), ...networksOf(service, own) },
+      ]),
+    ),
+    networks: named(networks),
+    volumes: named(volumes),
+  };
+  // Compose reads `$NAME` as a variable of its own environment.
+  const escaped = JSON.stringify(file, (_, value) =>
+    typeof value === 'string' ? value.replaceAll('$', '$$$$') : value,
+  );
+  // Nor may it look for them in what is ours.
+  const kept = Buffer.from(JSON.stringify(note)).toString('base64');
+  return JSON.stringify({ ...JSON.parse(escaped), 'x-gossip-raft': kept });
+}
+
+/** What stands in a file as its `note`. */
+export const noteIn = (text: string): unknown =>
+  JSON.parse(Buffer.from(JSON.parse(text)['x-gossip-raft'], 'base64').toString());
+
+const policyOf = (pull: boolean): object => ({ pull_policy: pull ? 'missing' : 'never' });
+
+const networksOf = ({ name }: ServiceWork, networks: readonly string[]): object =>
+  networks.length === 0
+    ? {}
+    : { networks: Object.fromEntries(networks.map(network => [network, { aliases: [name] }])) };
+
+function serviceOf(
+  { after, health, stopGraceMs, ports }: ServiceWork,
+  { HostConfig = {}, ...request }: ContainerCreateOptions,
+): object {
+  const { LogConfig, NanoCpus = 0, Mounts = [], Tmpfs = {} } = HostConfig;
+  return {
+    container_name: request.name,
+    image: request.Image,
+    entrypoint: request.Entrypoint,
+    command: request.Cmd,
+    user: request.User,
+    working_dir: request.WorkingDir,
+    environment: request.Env,
+    labels: request.Labels,
+    stop_signal: request.StopSignal,
+    stop_grace_period: `${stopGraceMs}ms`,
+    restart: 'no',
+    depends_on: Object.fromEntries(
+      after.map(({ service, is }) => [service, { condition: conditions[is] }]),
+    ),
+    healthcheck: health && {
+      test: ['CMD', ...health.command],
+      interval: `${health.intervalMs}ms`,
+      timeout: `${health.timeoutMs}ms`,
+      start_period: `${health.startMs}ms`,
+      retries: health.retries,
+    },
+    // The engine chooses the port of this machine.
+    ports: ports.map(port => `127.0.0.1::${port}`),
+    volumes: Mounts.map(({ Type, Source, Target, ReadOnly }) => ({
+      ...{ type: Type, source: Source, target: Target, read_only: ReadOnly },
+    })),
+    tmpfs: Object.entries(Tmpfs).map(([path, options]) => `${path}:${options}`),
+    cap_drop: HostConfig.CapDrop,
+    security_opt: HostConfig.SecurityOpt,
+    sysctls: HostConfig.Sysctls,
+    pids_limit: HostConfig.PidsLimit,
+    mem_limit: HostConfig.Memory,
+    memswap_limit: HostConfig.MemorySwap,
+    cpus: NanoCpus === 0 ? undefined : NanoCpus / nanosecondsPerSecond,
+    read_only: HostConfig.ReadonlyRootfs,
+    init: HostConfig.Init,
+    logging: { driver: LogConfig?.Type, options: LogConfig?.Config },
+  };
+}

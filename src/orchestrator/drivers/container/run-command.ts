@@ -1,0 +1,32 @@
+import { execFile } from 'node:child_process';
+import { promisify } from 'node:util';
+import { mebibyte } from '../../../common/types.ts';
+
+const execute = promisify(execFile);
+const commandMaxMs = 60_000;
+const outputMaxBytes = 16 * mebibyte;
+
+export type CommandOptions = {
+  readonly input?: string;
+  readonly timeoutMs?: number;
+  readonly signal?: AbortSignal;
+};
+
+/** What a program says, without a shell in between; rejects with its own words when it fails. */
+export async function runCommand(
+  [program = '', ...args]: readonly string[],
+  { input = '', timeoutMs = commandMaxMs, signal }: CommandOptions = {},
+): Promise<string> {
+  const options = { timeout: timeoutMs, maxBuffer: outputMaxBytes, ...(signal && { signal }) };
+  const running = execute(program, args, options);
+  // It may end without having read it.
+  running.child.stdin?.on('error', () => undefined).end(input);
+  try {
+    return (await running).stdout;
+  } catch (error) {
+    signal?.throwIfAborted();
+    const { stderr = '', message, killed } = error as Error & { stderr?: string; killed?: boolean };
+    const why = killed === true ? `no answer within ${timeoutMs} ms` : stderr.trim() || message;
+    throw new Error(`${program}: ${why.split('\n').slice(-3).join(' ')}`);
+  }
+}

@@ -1,0 +1,77 @@
+import { inspect } from 'node:util';
+import { writtenValue } from '../../api/core/raw-json.ts';
+import { cutText, textOf } from '../../common/codec/byte-string.ts';
+import { errorMaxBytes, resultMaxBytes, spanMaxMs } from '../../machines/jobs/job.ts';
+import { RetryError, UnrecoverableError } from './job.ts';
+
+/* Converts any value that a handler returns or throws. None of these functions throws. */
+
+export type FailedOutcome = {
+  readonly error: Error;
+  readonly request: {
+    readonly action: 'fail';
+    readonly error: string;
+    readonly retry: boolean;
+    readonly delayMs?: number | undefined;
+  };
+};
+/** `request` goes to the cluster; `result` or `error` goes to the worker's listeners. */
+export type HandlerOutcome<Result> =
+  | FailedOutcome
+  | {
+      readonly result: Result;
+      readonly request: { readonly action: 'complete'; readonly result: unknown };
+    };
+
+export function fromReturned<Result>(result: Result): HandlerOutcome<Result> {
+  try {
+    // Sending a copy keeps getters and toJSON methods out of the batched, retried request.
+    const json = writtenValue(result, { maxBytes: resultMaxBytes, place: '"result"' });
+    const copy: unknown = json === undefined ? undefined : JSON.parse(textOf(json));
+    return { result, request: { action: 'complete', result: copy } };
+  } catch (thrown) {
+    return fromUnstorableResult(thrown);
+  }
+}
+
+/** The handler succeeded, so a retry would repeat its side effects and fail the same way. */
+export function fromUnstorableResult(thrown: unknown): FailedOutcome {
+  const { error, request } = fromThrown(thrown);
+  const message = toStorableText(`the result cannot be stored: ${request.error}`);
+  return { error, request: { action: 'fail', error: message, retry: false } };
+}
+
+export function fromThrown(thrown: unknown): FailedOutcome {
+  try {
+    const isError = thrown instanceof Error;
+    const message = toStorableText(describe(isError ? thrown.message || thrown.name : thrown));
+    return {
+      error: isError ? thrown : new Error(message, { cause: thrown }),
+      request: {
+        action: 'fail',
+        error: message,
+        retry: !(thrown instanceof UnrecoverableError),
+        delayMs: thrown instanceof RetryError ? clampDelay(thrown.delayMs) : undefined,
+      },
+    };
+  } catch {
+    // A getter or a proxy trap threw.
+    return fromThrown(new Error('the thrown value cannot be read', { cause: thrown }));
+  }
+}
+
+function describe(value: unknown): string {
+  if (typeof value === 'string' && value !== '') return value;
+  // The other fields of an error-like object may hold a request with its credentials.
+  const { message } = Object(value) as { readonly message?: unknown };
+  if (typeof message === 'string' && message !== '') return message;
+  return inspect(value, { depth: 1, breakLength: Number.POSITIVE_INFINITY });
+}
+
+/** The round trip through UTF-8 replaces lone surrogates. */
+const toStorableText = (text: string): string =>
+  Buffer.from(cutText(text, errorMaxBytes)).toString();
+
+/** A computed delay is often fractional or slightly negative. */
+const clampDelay = (ms: number): number | undefined =>
+  Number.isFinite(ms) ? Math.min(spanMaxMs, Math.max(0, Math.round(ms))) : undefined;

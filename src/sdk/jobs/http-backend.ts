@@ -1,0 +1,233 @@
+import { randomUUID } from 'node:crypto';
+import { setTimeout as wait } from 'node:timers/promises';
+import { type Problem, RequestProblem, type RequestProblemCode } from '../../api/core/problem.ts';
+import type { ClaimedBody, JobBody } from '../../api/jobs/job-body.ts';
+import type { WrittenJob } from '../../api/jobs/new-jobs.ts';
+import type { WrittenSettings } from '../../api/jobs/queue-settings.ts';
+import type { Said } from '../../api/jobs/settle-request.ts';
+import { parseGatewayUrl } from '../../common/addresses.ts';
+import {
+  ClusterError,
+  type ClusterErrorCode,
+  clusterErrors,
+} from '../../common/errors/cluster-error.ts';
+import type { Steering } from '../../machines/jobs/admin-operations.ts';
+import {
+  type AddedJob,
+  type BackendOptions,
+  type ClaimWish,
+  type DoorAddress,
+  doorPatienceMs,
+  type EventListener,
+  type Held,
+  type HoldState,
+  type JobDoor,
+  type JobReadLimits,
+  type QueueBody,
+  type Settled,
+} from './backend.ts';
+import { HttpEvents } from './http-events.ts';
+import { exchange } from './http-exchange.ts';
+
+const retryMs = 200;
+/**
+ * A request that waits for work is never broken off: what it gets in that moment would be lost to
+ * its lease. So it is short.
+ */
+const claimWaitMaxMs = 2000;
+/** Below the 60 s read timeout of a default nginx. */
+const restWaitMaxMs = 30_000;
+/** An unanswered attempt is abandoned after this time, plus the duration of its long poll. */
+const attemptMaxMs = 30_000;
+/** Short enough to retry a renewal on another connection before a default lease expires. */
+const settleAttemptMaxMs = 10_000;
+const gatewayDeadlineMaxMs = 5000;
+/** The gateway times out first, because it knows whether a write can still commit. */
+const gatewayDeadlineShare = 0.9;
+/** The gateway waits in whole seconds; a shorter wait is polled. */
+const pollMs = 100;
+
+type Asked = {
+  readonly method: 'GET' | 'POST' | 'PATCH' | 'DELETE';
+  readonly path: string;
+  readonly body?: unknown;
+  /** How long the gateway holds the request open on purpose. */
+  readonly waitMs?: number;
+  readonly attemptMs?: number;
+};
+
+/** Over HTTP, by a client server. */
+export class HttpDoor implements JobDoor {
+  readonly #url: string;
+  readonly #patienceMs: number;
+  readonly #signal: AbortSignal | undefined;
+
+  constructor(url: string, { patienceMs = doorPatienceMs, signal }: BackendOptions = {}) {
+    this.#signal = signal;
+    this.#patienceMs = patienceMs;
+    this.#url = parseGatewayUrl(url) ?? url;
+  }
+
+  get address(): DoorAddress {
+    return { type: 'http', url: this.#url };
+  }
+
+  async add(jobs: readonly WrittenJob[]): Promise<readonly AddedJob[]> {
+    const isOne = jobs.length === 1;
+    const body = isOne ? jobs[0] : jobs;
+    const answer = await this.#ask({ method: 'POST', path: '/v1/jobs', body });
+    if (!isOne) return (answer as { readonly jobs: readonly AddedJob[] }).jobs;
+    const { id, state, duplicate } = answer as AddedJob;
+    return [{ id, state, ...(duplicate ? { duplicate } : {}) }];
+  }
+
+  async get(id: string, { waitMs, limitMs }: JobReadLimits): Promise<JobBody | undefined> {
+    const deadlineMs = performance.now() + limitMs;
+    const seconds = Math.floor(Math.min(waitMs, restWaitMaxMs) / 1000);
+    if (seconds === 0 && waitMs > 0) await wait(Math.min(waitMs, pollMs));
+    const read = { method: 'GET', path: pathOf(id) } as const;
+    const longPoll = { ...read, path: `${read.path}?wait=${seconds}`, waitMs: 1000 * seconds };
+    try {
+      return (await this.#ask(longPoll, { deadlineMs, retry: read })) as JobBody;
+    } catch (error) {
+      if (error instanceof RequestProblem && error.code === 'jobNotFound') return undefined;
+      throw error;
+    }
+  }
+
+  async steer(id: string, action: Exclude<Steering, 'remove'>): Promise<void> {
+    const path = pathOf(id);
+    if (action === 'cancel') await this.#ask({ method: 'DELETE', path });
+    else await this.#ask({ method: 'POST', path: `${path}/${action}` });
+  }
+
+  async queue(name: string): Promise<QueueBody> {
+    const path = `/v1/queues/${encodeURIComponent(name)}`;
+    return (await this.#ask({ method: 'GET', path })) as QueueBody;
+  }
+
+  async configure(queue: string, body: WrittenSettings): Promise<void> {
+    await this.#ask({ method: 'PATCH', path: `/v1/queues/${encodeURIComponent(queue)}`, body });
+  }
+
+  async claim(
+    wish: ClaimWish,
+    { waitMs, signal }: { readonly waitMs: number; readonly signal: AbortSignal },
+  ): Promise<readonly ClaimedBody[]> {
+    if (signal.aborted) return [];
+    const body = { ...wish, waitMs: Math.min(waitMs, claimWaitMaxMs) };
+    const answer = await this.#once(
+      { method: 'POST', path: '/v1/jobs/claim', body, waitMs: body.waitMs },
+      {},
+    );
+    return (answer as { readonly jobs: readonly ClaimedBody[] }).jobs;
+  }
+
+  async settle(jobs: readonly Said[]): Promise<readonly Settled[]> {
+    const answer = await this.#ask({
+      method: 'POST',
+      path: '/v1/jobs/settle',
+      body: { jobs },
+      attemptMs: settleAttemptMaxMs,
+    });
+    return (answer as { readonly jobs: readonly Settled[] }).jobs;
+  }
+
+  async standings(jobs: readonly Held[]): Promise<readonly HoldState[]> {
+    const body = { jobs: jobs.map(({ id, token }) => ({ id, token })) };
+    const answer = await this.#once({ method: 'POST', path: '/v1/jobs/held', body }, {});
+    return (answer as { readonly jobs: readonly { readonly standing: HoldState }[] }).jobs.map(
+      ({ standing }) => standing,
+    );
+  }
+
+  watch(queue: string, listener: EventListener): () => void {
+    const path = `/v1/jobs/events?queue=${encodeURIComponent(queue)}`;
+    const events = new HttpEvents(`${this.#url}${path}`, listener);
+    return () => events.close();
+  }
+
+  close(): void {}
+
+  /** Again and again under one key, so that it counts once. */
+  async #ask(
+    asked: Asked,
+    { deadlineMs = Number.POSITIVE_INFINITY, retry = asked } = {},
+  ): Promise<unknown> {
+    // A timeout of 0 means one attempt without retries.
+    const limitMs = (asked.waitMs ?? 0) + (this.#patienceMs || attemptMaxMs);
+    let endsAtMs = Math.min(deadlineMs, performance.now() + limitMs);
+    const key = createIdempotencyHeader(asked);
+    let unknownOutcome: ClusterError | undefined;
+    for (let request = asked; ; request = retry) {
+      try {
+        return await this.#once(request, key, endsAtMs - performance.now());
+      } catch (error) {
+        if (!(error instanceof ClusterError)) throw error;
+        // A rejected retry does not prove that an earlier attempt had no effect.
+        if (error.outcome === 'unknown') unknownOutcome = error;
+        endsAtMs = Math.min(endsAtMs, performance.now() + this.#patienceMs);
+        if (!(await this.#waitForRetry(error, endsAtMs))) throw unknownOutcome ?? error;
+      }
+    }
+  }
+
+  /** Resolves with false if the error is final or too little time is left for another request. */
+  async #waitForRetry({ code }: ClusterError, endsAtMs: number): Promise<boolean> {
+    if (!passing.has(code) || performance.now() + 2 * retryMs >= endsAtMs) return false;
+    await wait(retryMs);
+    return !this.#signal?.aborted && performance.now() < endsAtMs;
+  }
+
+  async #once(
+    { method, path, body, waitMs = 0, attemptMs = attemptMaxMs }: Asked,
+    more: Readonly<Record<string, string>>,
+    leftMs = Number.POSITIVE_INFINITY,
+  ): Promise<unknown> {
+    const responseMs = Math.max(1, Math.min(leftMs - waitMs, attemptMs));
+    const gatewayMs = Math.min(gatewayDeadlineMaxMs, Math.ceil(gatewayDeadlineShare * responseMs));
+    const type = body === undefined ? {} : { 'content-type': 'application/json' };
+    const { status, text } = await exchange(this.#url, {
+      method,
+      path,
+      headers: { 'x-gossip-raft': '1', 'x-deadline-ms': String(gatewayMs), ...type, ...more },
+      body: body === undefined ? null : JSON.stringify(body),
+      timeoutMs: waitMs + responseMs,
+      signal: this.#signal,
+    });
+    if (status >= 300) throw problemIn(status, text);
+    return JSON.parse(text);
+  }
+}
+
+/** Somebody else may answer in a moment. */
+const passing: ReadonlySet<ClusterErrorCode> = new Set([
+  'noLeader',
+  'overloaded',
+  'outcomeUnknown',
+  'serverUnreachable',
+]);
+const createIdempotencyHeader = ({ method }: Asked): Record<string, string> =>
+  method === 'GET' ? {} : { 'idempotency-key': randomUUID() };
+const pathOf = (id: string): string => `/v1/jobs/${encodeURIComponent(id)}`;
+
+/** What a client server has answered, as it would be thrown over gRPC. */
+function problemIn(status: number, text: string): Error {
+  const { code = '', detail = '', hint = '' } = problemOf(text) ?? {};
+  if (Object.hasOwn(clusterErrors, code)) return new ClusterError(code as ClusterErrorCode, detail);
+  // Too many connections, say, or a proxy in between: that says nothing of what was asked.
+  if (status >= 500 || status === 408) {
+    const said = detail || text.slice(0, 200);
+    return new ClusterError('outcomeUnknown', `no answer but ${status}: ${said}`);
+  }
+  if (code !== '') return new RequestProblem(code as RequestProblemCode, detail, hint);
+  return new Error(`this is no answer of a client server: ${text.slice(0, 200)}`);
+}
+
+function problemOf(text: string): Partial<Problem> | undefined {
+  try {
+    return JSON.parse(text) as Partial<Problem>;
+  } catch {
+    return undefined;
+  }
+}

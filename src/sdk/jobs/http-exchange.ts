@@ -1,0 +1,50 @@
+import { ClusterError } from '../../common/errors/cluster-error.ts';
+
+export type HttpAttempt = {
+  readonly method: string;
+  readonly path: string;
+  readonly headers: Readonly<Record<string, string>>;
+  readonly body: string | null;
+  /** Covers connecting, sending, and reading the whole response. */
+  readonly timeoutMs: number;
+  readonly signal: AbortSignal | undefined;
+};
+
+/**
+ * Sends one request and reads its response. Rejects with `outcomeUnknown` if a write may have
+ * reached the gateway, otherwise with `serverUnreachable`.
+ */
+export async function exchange(
+  url: string,
+  { path, timeoutMs, signal, ...request }: HttpAttempt,
+): Promise<{ readonly status: number; readonly text: string }> {
+  const controller = new AbortController();
+  const cancel = (): void => controller.abort(new Error('the request was cancelled'));
+  const timer = setTimeout(
+    () => controller.abort(new Error(`timed out after ${Math.round(timeoutMs)} ms`)),
+    timeoutMs,
+  );
+  signal?.addEventListener('abort', cancel);
+  if (signal?.aborted) cancel();
+  try {
+    const response = await fetch(`${url}${path}`, { ...request, signal: controller.signal });
+    return { status: response.status, text: await response.text() };
+  } catch (error) {
+    const cause = ((error as Error).cause ?? error) as NodeJS.ErrnoException;
+    const hasNoEffect = request.method === 'GET' || isConnectFailure(cause);
+    const message = `no response from the gateway at ${url} (${cause.message || cause.code})`;
+    const code = hasNoEffect ? 'serverUnreachable' : 'outcomeUnknown';
+    throw Object.assign(new ClusterError(code, message), { cause });
+  } finally {
+    clearTimeout(timer);
+    signal?.removeEventListener('abort', cancel);
+  }
+}
+
+function isConnectFailure(error: NodeJS.ErrnoException): boolean {
+  if (error instanceof AggregateError) return error.errors.every(isConnectFailure);
+  const { syscall, code, message } = error;
+  if (syscall === 'connect' || syscall === 'getaddrinfo') return true;
+  // fetch blocks some port numbers and gives that error no code.
+  return code === 'UND_ERR_CONNECT_TIMEOUT' || message === 'bad port';
+}

@@ -1,0 +1,124 @@
+import { Worker as Thread } from 'node:worker_threads';
+import type { JobDoor } from './backend.ts';
+import {
+  type FromHeart,
+  Heart,
+  type HeldJob,
+  processNowMs,
+  type RenewerMessage,
+  type ToHeart,
+} from './lease-renewer.ts';
+
+const restartMinMs = 1000;
+const restartMaxMs = 60_000;
+
+type RenewalListener = {
+  readonly onLost: (lost: FromHeart) => void;
+  /** Called when renewal moves to the worker's own event loop. */
+  readonly onThreadFailure: (error: Error) => void;
+};
+
+/**
+ * The heart of a worker, as its worker sees it. It beats before there are jobs: to begin takes
+ * time.
+ */
+export class Heartbeats {
+  readonly #door: JobDoor;
+  readonly #listener: RenewalListener;
+  readonly #jobs = new Map<number, HeldJob>();
+  #thread: Thread | undefined;
+  /** Renews leases on this event loop from a thread's failure until its replacement is ready. */
+  #fallback: Heart | undefined;
+  #restartMs = restartMinMs;
+  #ended: number[] = [];
+  #isClosed = false;
+
+  constructor(door: JobDoor, listener: RenewalListener) {
+    this.#door = door;
+    this.#listener = listener;
+    this.#start();
+  }
+
+  begin(jobs: readonly HeldJob[]): void {
+    const renewedAtMs = processNowMs();
+    for (const { id, token, leaseMs } of jobs) {
+      this.#jobs.set(token, { id, token, leaseMs, renewedAtMs });
+    }
+    this.#say({ type: 'begin', jobs });
+  }
+
+  /** Those that end in the same moment are told together. */
+  end(token: number): void {
+    this.#jobs.delete(token);
+    this.#ended.push(token);
+    if (this.#ended.length > 1) return;
+    setImmediate(() => {
+      this.#say({ type: 'end', tokens: this.#ended });
+      this.#ended = [];
+    });
+  }
+
+  async close(): Promise<void> {
+    this.#isClosed = true;
+    this.#fallback?.close();
+    await this.#thread?.terminate();
+  }
+
+  #start(): void {
+    if (this.#isClosed) return;
+    try {
+      this.#thread = new Thread(new URL('./lease-renewer-thread.js', import.meta.url), {
+        workerData: this.#door.address,
+      });
+    } catch (error) {
+      // Deferred so that the caller of `new Worker` can attach its error listener first.
+      setImmediate(() => this.#fallBack(error));
+      return;
+    }
+    let failure: unknown;
+    this.#thread.on('message', (message: RenewerMessage) => this.#receive(message));
+    this.#thread.on('error', error => {
+      failure = error;
+    });
+    this.#thread.once('exit', code => this.#fallBack(failure ?? `exit code ${code}`));
+  }
+
+  #fallBack(cause: unknown): void {
+    if (this.#isClosed) return;
+    setTimeout(() => this.#start(), this.#restartMs).unref();
+    this.#restartMs = Math.min(restartMaxMs, 2 * this.#restartMs);
+    if (this.#fallback !== undefined) return;
+    const receive = (message: RenewerMessage): void => this.#receive(message);
+    this.#handOver(new Heart(this.#door, receive, receive));
+    const message =
+      `the lease renewal thread failed (${String(cause)}). Until it restarts, leases are renewed ` +
+      "on the worker's event loop, so a handler that blocks the loop can lose its job.";
+    this.#listener.onThreadFailure(new Error(message, { cause }));
+  }
+
+  /** Passes all jobs to `fallback`, or back to the thread if it is undefined. */
+  #handOver(fallback: Heart | undefined): void {
+    this.#fallback?.close();
+    this.#fallback = fallback;
+    this.#say({ type: 'begin', jobs: [...this.#jobs.values()] });
+  }
+
+  #receive(message: RenewerMessage): void {
+    if (message === 'ready') {
+      if (this.#fallback !== undefined) this.#handOver(undefined);
+    } else if ('standing' in message) {
+      this.#jobs.delete(message.token);
+      this.#listener.onLost(message);
+    } else {
+      for (const token of message.tokens) {
+        const job = this.#jobs.get(token);
+        if (job !== undefined) this.#jobs.set(token, { ...job, renewedAtMs: message.atMs });
+      }
+    }
+  }
+
+  #say(word: ToHeart): void {
+    if (this.#fallback === undefined) this.#thread?.postMessage(word);
+    else this.#fallback.hear(word);
+  }
+}

@@ -1,0 +1,41 @@
+import { EventEmitter } from 'node:events';
+import { queueName } from '../../api/jobs/job-fields.ts';
+import { assertArgument } from '../../common/errors/arguments.ts';
+import type { JobState } from '../../machines/jobs/job.ts';
+import { clusterSchema, queueEventsOptionsSchema } from './argument-schemas.ts';
+import type { JobNews } from './backend.ts';
+import { type Cluster, doorTo } from './create-backend.ts';
+
+type Events = { [State in JobState | 'removed']: [event: JobNews] } & { error: [error: Error] };
+
+/**
+ * Tells of every change of state in a queue, from now on: an event by the name of each state
+ * (`done`, `failed`, …), and `removed`; `error` when some of them were missed.
+ */
+export class QueueEvents extends EventEmitter<Events> {
+  readonly #stop: () => void;
+
+  constructor(cluster: Cluster, queue: string);
+  constructor(cluster: Cluster, queue: string, options?: unknown) {
+    super();
+    assertArgument('new QueueEvents', 'cluster', clusterSchema, cluster);
+    assertArgument('new QueueEvents', 'queue', queueName, queue);
+    assertArgument('new QueueEvents', 'options', queueEventsOptionsSchema, options);
+    const door = doorTo(cluster);
+    const stop = door.watch(queue, {
+      heard: event => this.emit(event.state, event),
+      failed: error => {
+        // Nobody who does not care needs to listen.
+        if (this.listenerCount('error') > 0) this.emit('error', error);
+      },
+    });
+    this.#stop = () => {
+      stop();
+      door.close();
+    };
+  }
+
+  close(): void {
+    this.#stop();
+  }
+}

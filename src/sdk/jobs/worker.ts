@@ -1,0 +1,345 @@
+import { EventEmitter, once, setMaxListeners } from 'node:events';
+import { hostname } from 'node:os';
+import { setTimeout as wait } from 'node:timers/promises';
+import type { Said } from '../../api/jobs/settle-request.ts';
+import { assertArgument, functionSchema } from '../../common/errors/arguments.ts';
+import { ClusterError, clusterErrors } from '../../common/errors/cluster-error.ts';
+import { timerMaxMs } from '../../common/types.ts';
+import { jobsPerClaimMax } from '../../machines/jobs/worker-operations.ts';
+import {
+  closeOptionsSchema,
+  clusterSchema,
+  jsonValueSchema,
+  workerOptionsSchema,
+} from './argument-schemas.ts';
+import type { HandedJob, JobDoor, Settled } from './backend.ts';
+import { type Cluster, doorTo } from './create-backend.ts';
+import { StandstillWatch } from './event-loop-monitor.ts';
+import {
+  fromReturned,
+  fromThrown,
+  fromUnstorableResult,
+  type HandlerOutcome,
+} from './handler-outcome.ts';
+import { type Job, JobEnded, jobOf } from './job.ts';
+import { Heartbeats } from './lease-renewer-handle.ts';
+import { WordsTogether } from './settle-batcher.ts';
+import { waitAtMost } from './time-limit.ts';
+import { checkWish } from './worker-options.ts';
+
+export type HandlerContext = {
+  /** Raised when the job is cancelled, lost, or takes too long; the reason is a JobEnded. */
+  readonly signal: AbortSignal;
+  /** Tells how far it is: anything that fits into 4 KiB of JSON. */
+  readonly progress: (value: unknown) => Promise<void>;
+};
+/** What it returns is the result of the job; when it throws, the attempt has failed. */
+export type Handler<Data, Result> = (
+  job: Job<Data>,
+  context: HandlerContext,
+) => Promise<Result> | Result;
+
+export type WorkerOptions = {
+  /** Jobs at a time. */
+  readonly concurrency?: number;
+  /** As it stands in lists and attempts. */
+  readonly name?: string;
+  /** Instead of what the jobs say. */
+  readonly leaseMs?: number;
+  /**
+   * Milliseconds a handler has to return after its job timed out, was cancelled or was lost. The
+   * worker then emits `stuck` and reuses the slot, although the handler may still be running.
+   * Defaults to 5000.
+   */
+  readonly abortGraceMs?: number;
+};
+
+type Events<Data, Result> = {
+  /** The result is accepted. */
+  completed: [job: Job<Data>, result: Result];
+  failed: [job: Job<Data>, error: Error];
+  /** It ended otherwise: cancelled, lost, out of time. */
+  ended: [job: Job<Data>, reason: JobEnded];
+  /** A handler ignored its abort signal and its slot was freed. `ended` follows. */
+  stuck: [job: Job<Data>, reason: JobEnded];
+  /** The event loop stood still for so long: no handler went on meanwhile. */
+  blocked: [ms: number];
+  /** A request, the lease renewal thread or a listener failed. The worker keeps running. */
+  error: [error: Error];
+};
+
+type Running = {
+  readonly body: HandedJob;
+  readonly ending: AbortController;
+  isHandling: boolean;
+};
+
+const claimWaitMs = 30_000;
+const retryMs = 500;
+/** A handler that was told to end has so long before somebody else may get its job. */
+const lastWordMs = 2000;
+/** After the grace period, `close` waits this long for handlers and for its last requests. */
+const shutdownMaxMs = lastWordMs + 3000;
+const defaultAbortGraceMs = 5000;
+const interruptedMessage = 'the worker closed while the job was running; maxAttempts is 1';
+/**
+ * Results that may wait for their acceptance, beside as many as there are jobs at a time. The next
+ * jobs need not wait for them; but a cluster that is slow must not get more and more of them.
+ */
+const unsettledMax = 50;
+
+/**
+ * Works on the jobs of one queue or several, of which the first that has something comes first. It
+ * begins at once, and goes on until it is closed.
+ */
+export class Worker<Data = unknown, Result = unknown> extends EventEmitter<Events<Data, Result>> {
+  readonly name: string;
+  readonly #door: JobDoor;
+  readonly #queues: readonly string[];
+  readonly #handler: Handler<Data, Result>;
+  readonly #concurrency: number;
+  readonly #leaseMs: number | undefined;
+  readonly #abortGraceMs: number;
+  readonly #words: WordsTogether;
+  readonly #heartbeats: Heartbeats;
+  readonly #standstill: StandstillWatch;
+  /** By token, until their results are accepted. */
+  readonly #running = new Map<number, Running>();
+  /** Handlers that run. */
+  #busy = 0;
+  readonly #closing = new AbortController();
+  /** Cancels the requests that are still in flight when `close` returns. */
+  readonly #closed = new AbortController();
+  /** Tells when there is room for a job, and when one is over. */
+  readonly #places = new EventEmitter();
+  readonly #claiming: Promise<void>;
+  #told: string | undefined;
+
+  constructor(
+    cluster: Cluster,
+    queues: string | readonly string[],
+    handler: Handler<Data, Result>,
+    options: WorkerOptions = {},
+  ) {
+    super();
+    assertArgument('new Worker', 'cluster', clusterSchema, cluster);
+    assertArgument('new Worker', 'handler', functionSchema, handler);
+    assertArgument('new Worker', 'options', workerOptionsSchema, options);
+    const { concurrency = 1, name = `${hostname()}/${process.pid}`, leaseMs } = options;
+    checkWish({ queues, concurrency, name, leaseMs });
+    this.name = name;
+    setMaxListeners(0, this.#closed.signal);
+    this.#door = doorTo(cluster, { signal: this.#closed.signal });
+    this.#queues = typeof queues === 'string' ? [queues] : queues;
+    this.#handler = handler;
+    this.#concurrency = concurrency;
+    this.#leaseMs = leaseMs;
+    this.#abortGraceMs = options.abortGraceMs ?? defaultAbortGraceMs;
+    this.#words = new WordsTogether(this.#door);
+    this.#heartbeats = new Heartbeats(this.#door, {
+      onLost: ({ token, standing }) =>
+        this.#running.get(token)?.ending.abort(new JobEnded(standing)),
+      onThreadFailure: error => this.#tellError(error),
+    });
+    this.#standstill = new StandstillWatch(ms => this.#tellStandstill(ms));
+    this.#claiming = this.#claimOn();
+  }
+
+  /**
+   * Stops claiming and waits up to `graceMs` (default 30000) for running jobs. It then aborts their
+   * handlers and requeues the jobs without counting the attempt; a started job with
+   * `maxAttempts: 1` becomes `dead` instead. Returns within `graceMs` + 5 s, even in an outage.
+   */
+  async close(options: { graceMs?: number | undefined } = {}): Promise<void> {
+    assertArgument('Worker.close', 'options', closeOptionsSchema, options);
+    const { graceMs = 30_000 } = options;
+    this.#closing.abort();
+    this.#places.emit('free');
+    const idle = this.#waitUntilIdle();
+    await waitAtMost(graceMs, idle);
+    for (const { ending, isHandling } of this.#running.values()) {
+      if (isHandling) ending.abort(new JobEnded('closed'));
+    }
+    await waitAtMost(shutdownMaxMs, idle);
+    this.#closed.abort();
+    for (const { ending } of this.#running.values()) ending.abort(new JobEnded('closed'));
+    this.#standstill.close();
+    await this.#heartbeats.close();
+    this.#door.close();
+  }
+
+  async #waitUntilIdle(): Promise<void> {
+    await this.#claiming;
+    while (this.#running.size > 0) await once(this.#places, 'free');
+  }
+
+  async #claimOn(): Promise<void> {
+    const { signal } = this.#closing;
+    while (!signal.aborted) {
+      const unsettled = this.#running.size - this.#busy;
+      const isBehind = unsettled > unsettledMax + this.#concurrency;
+      const free = isBehind ? 0 : Math.min(this.#concurrency - this.#busy, jobsPerClaimMax);
+      if (free <= 0) {
+        await once(this.#places, 'free');
+        continue;
+      }
+      const wish = { worker: this.name, queues: this.#queues, max: free, leaseMs: this.#leaseMs };
+      try {
+        this.#begin(await this.#door.claim(wish, { waitMs: claimWaitMs, signal }));
+        this.#told = undefined;
+      } catch (error) {
+        if (this.#closed.signal.aborted) return;
+        this.#tellError(error);
+        await wait(retryMs);
+      }
+    }
+  }
+
+  #begin(jobs: readonly HandedJob[]): void {
+    if (jobs.length === 0) return;
+    this.#heartbeats.begin(
+      jobs.map(({ id, token, lease_ms: leaseMs }) => ({ id, token, leaseMs })),
+    );
+    for (const body of jobs) {
+      const running = { body, ending: new AbortController(), isHandling: false };
+      this.#running.set(body.token, running);
+      this.#work(running).catch(error => this.#tellError(error));
+    }
+  }
+
+  async #work(running: Running): Promise<void> {
+    const { id, token } = running.body;
+    try {
+      if (this.#closing.signal.aborted) await this.#say({ action: 'release', id, token });
+      else await this.#runAttempt(running, jobOf<Data>(running.body));
+    } finally {
+      this.#running.delete(token);
+      this.#heartbeats.end(token);
+      this.#places.emit('free');
+    }
+  }
+
+  async #runAttempt(running: Running, job: Job<Data>): Promise<void> {
+    const { signal } = running.ending;
+    this.#busy += 1;
+    running.isHandling = true;
+    const outcome = await this.#awaitHandler(running, job);
+    running.isHandling = false;
+    this.#busy -= 1;
+    this.#places.emit('free');
+    if (outcome !== undefined && !signal.aborted) return this.#settle(outcome, running, job);
+    const reason = signal.reason as JobEnded;
+    if (reason.reason === 'closed') await this.#settleInterrupted(running.body);
+    if (outcome === undefined) this.#reportStuck(job, reason);
+    this.emit('ended', job, reason);
+  }
+
+  /** Resolves with undefined if the handler does not return in time after it was aborted. */
+  #awaitHandler(
+    { body, ending }: Running,
+    job: Job<Data>,
+  ): Promise<HandlerOutcome<Result> | undefined> {
+    const { timeout_ms: timeoutMs } = body;
+    const { signal } = ending;
+    let timer =
+      // No process works on one job for 24 days.
+      timeoutMs === null || timeoutMs > timerMaxMs
+        ? undefined
+        : setTimeout(() => ending.abort(new JobEnded('timedOut')), timeoutMs);
+    return new Promise<HandlerOutcome<Result> | undefined>((resolve, reject) => {
+      signal.addEventListener('abort', () => {
+        const isClosing = (signal.reason as JobEnded).reason === 'closed';
+        const graceMs = isClosing ? lastWordMs : this.#abortGraceMs;
+        clearTimeout(timer);
+        timer = setTimeout(() => resolve(undefined), graceMs).unref();
+      });
+      this.#handle(job, signal).then(resolve, reject);
+    }).finally(() => clearTimeout(timer));
+  }
+
+  async #handle(job: Job<Data>, signal: AbortSignal): Promise<HandlerOutcome<Result>> {
+    const { id, token } = job;
+    const progress = async (value: unknown): Promise<void> => {
+      assertArgument('progress', 'value', jsonValueSchema, value);
+      await this.#words.say({ action: 'heartbeat', id, token, progress: value }).catch(error => {
+        // Handlers often do not await progress; a cancelled request must not crash the process.
+        if (!this.#closed.signal.aborted) throw error;
+      });
+    };
+    try {
+      return fromReturned(await this.#handler(job, { signal, progress }));
+    } catch (thrown) {
+      return fromThrown(thrown);
+    }
+  }
+
+  /** Says it until somebody has heard it, or the job is no longer ours. */
+  async #settle(outcome: HandlerOutcome<Result>, running: Running, job: Job<Data>): Promise<void> {
+    const { body, ending } = running;
+    const said = { id: body.id, token: body.token, ...outcome.request };
+    const heard = await this.#sendUntilAnswered(said, ending.signal);
+    if (heard === undefined) this.emit('ended', job, ending.signal.reason as JobEnded);
+    else if (heard instanceof Error) {
+      if ('error' in outcome) throw heard;
+      await this.#settle(fromUnstorableResult(heard), running, job);
+    } else if (!heard.accepted) {
+      this.emit('ended', job, new JobEnded(heard.cancelled ? 'cancelled' : 'lost'));
+    } else if ('error' in outcome) this.emit('failed', job, outcome.error);
+    else this.emit('completed', job, outcome.result);
+  }
+
+  async #sendUntilAnswered(said: Said, signal: AbortSignal): Promise<Settled | Error | undefined> {
+    while (!signal.aborted) {
+      const response = await this.#say(said);
+      if (response !== undefined) return response;
+      await wait(retryMs);
+    }
+    return undefined;
+  }
+
+  /** Undefined when the cluster has not answered; an error when it could not be said at all. */
+  async #say(said: Said): Promise<Settled | Error | undefined> {
+    try {
+      return await this.#words.say(said);
+    } catch (error) {
+      const isInvalid =
+        !(error instanceof ClusterError) || clusterErrors[error.code].status === 400;
+      if (isInvalid) return error as Error;
+      this.#tellError(error);
+      return undefined;
+    }
+  }
+
+  /** A release does not count as an attempt, so it would let an at-most-once job start again. */
+  async #settleInterrupted({ id, token, max_attempts: maxAttempts }: HandedJob): Promise<void> {
+    await this.#say(
+      maxAttempts === 1
+        ? { action: 'fail', id, token, error: interruptedMessage, retry: false }
+        : { action: 'release', id, token },
+    );
+  }
+
+  #reportStuck(job: Job<Data>, reason: JobEnded): void {
+    if (this.emit('stuck', job, reason)) return;
+    process.emitWarning(
+      `worker ${this.name}: the handler of job ${job.id} ignored its abort signal ` +
+        `(${reason.reason}) and may still be running. Make it return when the signal aborts.`,
+    );
+  }
+
+  /** The same again is told once, until something has gone well. */
+  #tellError(thrown: unknown): void {
+    const { error, request } = fromThrown(thrown);
+    if (request.error === this.#told) return;
+    this.#told = request.error;
+    if (this.listenerCount('error') > 0) this.emit('error', error);
+    else process.emitWarning(`worker ${this.name}: ${request.error}`);
+  }
+
+  #tellStandstill(ms: number): void {
+    if (this.#running.size === 0) return;
+    const isHeard = this.emit('blocked', ms);
+    const text = `worker ${this.name}: the event loop stood still for ${(ms / 1000).toFixed(1)} s`;
+    if (!isHeard) process.emitWarning(text);
+  }
+}

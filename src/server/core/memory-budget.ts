@@ -1,0 +1,56 @@
+import { totalmem } from 'node:os';
+import { getHeapStatistics } from 'node:v8';
+import { mebibyte } from '../../common/types.ts';
+import { memoryQuotaMinBytes } from '../../config/cluster-configuration.ts';
+import type { LoadedConfiguration } from '../../config/load-configuration.ts';
+
+type Limits = Pick<LoadedConfiguration['limits'], 'memoryQuotaBytes' | 'tailMaxBytes'>;
+
+export type ProcessMemory = {
+  /** V8's limit for the old and the young generation together. */
+  readonly heapLimitBytes: number;
+  /** NODE_OPTIONS, followed by the Node.js flags of the command line. */
+  readonly nodeFlags: string;
+  /** The container's memory limit, or the machine's memory if that is less. */
+  readonly systemBytes: number;
+};
+
+/** Writing or installing a snapshot can hold two copies of the state; requests need the rest. */
+const heapShare = 1 / 4;
+/** The process also needs log buffers, code and room for garbage. */
+const systemShare = 1 / 8;
+/** The tail grows to twice its limit, and a small entry takes several times its size in heap. */
+const tailShare = 1 / 32;
+
+/** The largest memory quota that this server accepts. */
+export const memoryBudgetBytes = (limits: Limits, memory = readProcessMemory()): number =>
+  limits.memoryQuotaBytes ?? defaultBudgetBytes(memory);
+
+/** The size of the in-memory log tail: `limits.tailMaxBytes`, or less on a small heap. */
+export const tailBudgetBytes = (limits: Limits, memory = readProcessMemory()): number =>
+  Math.min(limits.tailMaxBytes, Math.floor(defaultBudgetBytes(memory) * tailShare));
+
+/** Startup warnings about a configured quota that does not fit this process. */
+export function memoryWarnings(limits: Limits, memory = readProcessMemory()): string[] {
+  const safeBytes = defaultBudgetBytes(memory);
+  if (memoryBudgetBytes(limits, memory) <= safeBytes) return [];
+  return [
+    `limits.memoryQuotaBytes is ${limits.memoryQuotaBytes}, but this process can safely hold ` +
+      `only ${safeBytes} bytes of state and may run out of memory. Lower the quota, or raise ` +
+      '--max-old-space-size and the memory limit of the container.',
+  ];
+}
+
+function defaultBudgetBytes({ heapLimitBytes, nodeFlags, systemBytes }: ProcessMemory): number {
+  // State lives in the old generation, whose limit V8 does not report separately.
+  const flag = [...nodeFlags.matchAll(/--max[-_]old[-_]space[-_]size=(\d+)/g)].at(-1);
+  const heapBytes = Math.min(heapLimitBytes, Number(flag?.[1]) * mebibyte || heapLimitBytes);
+  const bytes = Math.min(heapBytes * heapShare, systemBytes * systemShare);
+  return Math.max(memoryQuotaMinBytes, Math.floor(bytes / mebibyte) * mebibyte);
+}
+
+const readProcessMemory = (): ProcessMemory => ({
+  heapLimitBytes: getHeapStatistics().heap_size_limit,
+  nodeFlags: [process.env['NODE_OPTIONS'], ...process.execArgv].join(' '),
+  systemBytes: Math.min(totalmem(), process.constrainedMemory() || totalmem()),
+});

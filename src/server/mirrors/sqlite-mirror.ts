@@ -1,0 +1,257 @@
+import { Worker } from 'node:worker_threads';
+import { StartupError } from '../../common/errors/startup-error.ts';
+import { mebibyte } from '../../common/types.ts';
+import type { View } from '../../consensus/index.ts';
+import type { Entry, LogIndex } from '../../consensus/state/types.ts';
+import type { HostContext } from '../../host/core/host-context.ts';
+import { bytesOfJob, idOf, type JobRecord, jobStates } from '../../machines/jobs/job.ts';
+import { type JobsState, jobsSlot } from '../../machines/jobs/state.ts';
+import {
+  type DatabaseAnswer,
+  type DatabaseBatch,
+  type DatabaseEnd,
+  type EntryRow,
+  entryRowsMax,
+  type JobRow,
+  type QueueRow,
+} from './sqlite-batch.ts';
+
+const writeIntervalMs = 200;
+/** The machine keeps some ten thousand events, and one entry may make as many. */
+const lookIntervalMs = 25;
+/** To hand over more at a time would hold up the server. */
+const jobsPerBatch = 1000;
+const jobsMaxBytes = mebibyte;
+const entriesMaxBytes = mebibyte;
+const readsPerTurn = 16;
+const entryTextMaxBytes = 64 * 1024;
+
+type Sources = Pick<HostContext, 'applyLoop' | 'log'> & { readonly standing: View };
+
+/**
+ * `raft.db`: what a server holds, for people who ask with SQL. It follows what was applied, and is
+ * never read back: at a start, all of it is written anew in one transaction.
+ */
+export class DatabaseRecords {
+  readonly #sources: Sources;
+  readonly #thread: Worker;
+  readonly #onFailure: (problem: string) => void;
+  /** However it ends: it may have died long ago. */
+  readonly #ended: Promise<void>;
+  readonly #timers: readonly NodeJS.Timeout[];
+  #isBusy = false;
+  /** The next event of the jobs that was not looked at yet. */
+  #event = 0;
+  /** What has changed since it was written: numbers of jobs, and names of queues. */
+  readonly #changed = new Set<number>();
+  readonly #changedQueues = new Set<string>();
+  /** The settings of queues as they were written. */
+  #configured: JobsState['configured'] | undefined;
+  /** All jobs are to be written anew: at a start, after a snapshot, when events were missed. */
+  #isLost = false;
+  /** While they are: the next one. */
+  #from: number | undefined;
+  #entry = 0;
+  /** What the last transaction has told, if it told all. */
+  #written = '';
+  /** A transaction is under way. */
+  #hasMore = false;
+
+  /** Throws a StartupError when the file cannot be written. */
+  static async open(options: {
+    readonly path: string;
+    readonly sources: Sources;
+    readonly onFailure: (problem: string) => void;
+  }): Promise<DatabaseRecords> {
+    const thread = new Worker(new URL('./sqlite-thread.js', import.meta.url), {
+      workerData: options.path,
+    });
+    await new Promise<void>((resolve, reject) => {
+      thread.once('message', () => resolve());
+      thread.once('error', error => reject(problemOf(options.path, error)));
+    });
+    return new DatabaseRecords(options, thread);
+  }
+
+  private constructor(options: Parameters<typeof DatabaseRecords.open>[0], thread: Worker) {
+    this.#sources = options.sources;
+    this.#onFailure = options.onFailure;
+    this.#thread = thread;
+    thread.on('message', ({ problem }: DatabaseAnswer) => this.#answered(problem));
+    thread.on('error', ({ message }) => this.#answered(message));
+    this.#ended = new Promise(resolve => thread.once('exit', () => resolve()));
+    this.#timers = [
+      setInterval(() => this.#look(), lookIntervalMs),
+      setInterval(() => this.#turn(), writeIntervalMs),
+    ];
+  }
+
+  async close(): Promise<void> {
+    for (const timer of this.#timers) clearInterval(timer);
+    this.#thread.postMessage('close');
+    await this.#ended;
+  }
+
+  #answered(problem: string | undefined): void {
+    this.#isBusy = false;
+    if (problem === undefined) {
+      if (this.#hasMore) setImmediate(() => this.#turn());
+      return;
+    }
+    // Somebody writes into it, or holds it: whatever was missed comes when it is free.
+    if (/locked|busy/i.test(problem)) {
+      this.#isLost = true;
+      this.#written = '';
+      return;
+    }
+    for (const timer of this.#timers) clearInterval(timer);
+    this.#onFailure(problem);
+  }
+
+  #turn(): void {
+    if (this.#isBusy || (this.#isWritten() && !this.#hasMore)) return;
+    this.#isBusy = true;
+    this.#send().catch((error: Error) => this.#answered(error.message));
+  }
+
+  #isWritten(): boolean {
+    const { term, vote, commit, appliedIndex } = this.#sources.standing;
+    return this.#written === [term, vote, commit.index, appliedIndex].join();
+  }
+
+  #look(): void {
+    const { events } = this.#jobs;
+    this.#isLost ||= this.#event < events.first;
+    if (this.#isLost) this.#changed.clear();
+    else {
+      for (let place = this.#event; place < events.end; place += 1) {
+        const { number = 0, queue = '' } = events.get(place) ?? {};
+        this.#changed.add(number);
+        this.#changedQueues.add(queue);
+      }
+    }
+    this.#event = events.end;
+  }
+
+  async #send(): Promise<void> {
+    this.#look();
+    const isAnew = this.#isLost;
+    if (isAnew) {
+      this.#isLost = false;
+      this.#from = 0;
+      this.#entry = 0;
+      this.#configured = undefined;
+    }
+    const changes = this.#from === undefined ? this.#changedJobs() : this.#nextJobs(this.#from);
+    this.#hasMore = this.#from !== undefined || this.#changed.size > 0;
+    const end = this.#hasMore ? undefined : await this.#end();
+    this.#thread.postMessage({ isAnew, ...changes, end } satisfies DatabaseBatch);
+  }
+
+  get #jobs(): JobsState {
+    return this.#sources.applyLoop.state.states[jobsSlot.name] as JobsState;
+  }
+
+  #nextJobs(from: number): Pick<DatabaseBatch, 'jobs' | 'removed'> {
+    const jobs: JobRow[] = [];
+    this.#from = undefined;
+    let bytes = 0;
+    for (const [number, job] of this.#jobs.table.entries(from)) {
+      if (jobs.length === jobsPerBatch || bytes > jobsMaxBytes) {
+        this.#from = number;
+        break;
+      }
+      jobs.push(rowOf(job));
+      bytes += bytesOfJob(job);
+    }
+    return { jobs, removed: [] };
+  }
+
+  #changedJobs(): Pick<DatabaseBatch, 'jobs' | 'removed'> {
+    const { table } = this.#jobs;
+    const jobs: JobRow[] = [];
+    const removed: number[] = [];
+    let bytes = 0;
+    for (const number of this.#changed) {
+      if (jobs.length + removed.length === jobsPerBatch || bytes > jobsMaxBytes) break;
+      this.#changed.delete(number);
+      const job = table.get(number);
+      if (job === undefined) removed.push(number);
+      else {
+        jobs.push(rowOf(job));
+        bytes += bytesOfJob(job);
+      }
+    }
+    return { jobs, removed };
+  }
+
+  async #end(): Promise<DatabaseEnd> {
+    const { term, vote, commit, appliedIndex } = this.#sources.standing;
+    const queues = this.#queues();
+    const entries = await this.#newEntries(appliedIndex);
+    const isWhole = this.#entry > appliedIndex;
+    this.#written = isWhole ? [term, vote, commit.index, appliedIndex].join() : '';
+    const meta = { term, votedFor: vote, commitIndex: commit.index, appliedIndex };
+    return { meta, entries, ...queues };
+  }
+
+  /** Those that have changed; or all, when somebody has said something of one. */
+  #queues(): Pick<DatabaseEnd, 'queues' | 'areAllQueues'> {
+    const { table, configured } = this.#jobs;
+    const areAllQueues = configured !== this.#configured;
+    const names = areAllQueues ? table.queues().map(([name]) => name) : [...this.#changedQueues];
+    this.#configured = configured;
+    this.#changedQueues.clear();
+    const queues = names.map((name): QueueRow => {
+      const lines = table.queue(name);
+      return {
+        name,
+        isPaused: configured.get(name)?.settings.isPaused === true,
+        counts: Object.fromEntries(jobStates.map(state => [state, lines?.countOf(state) ?? 0])),
+      };
+    });
+    return { queues, areAllQueues };
+  }
+
+  /** The newest that were not written yet; when they are large, some of them. */
+  async #newEntries(appliedIndex: number): Promise<readonly EntryRow[]> {
+    const { log } = this.#sources;
+    this.#entry = Math.max(this.#entry, appliedIndex - entryRowsMax + 1, log.firstIndex);
+    const rows: EntryRow[] = [];
+    for (let reads = 0; reads < readsPerTurn && this.#entry <= appliedIndex; reads += 1) {
+      const entries = await log.read({
+        fromIndex: this.#entry as LogIndex,
+        throughIndex: appliedIndex as LogIndex,
+        maxBytes: entriesMaxBytes,
+      });
+      rows.push(...entries.map(entryRowOf));
+      this.#entry = (entries.at(-1)?.index ?? appliedIndex) + 1;
+    }
+    return rows;
+  }
+}
+
+const entryRowOf = ({ index, term, kind, wallMs, payload }: Entry): EntryRow => ({
+  ...{ index, term, kind, wallMs, sizeBytes: payload.length },
+  payload: payload.length > entryTextMaxBytes ? undefined : payload,
+});
+
+function rowOf(job: JobRecord): JobRow {
+  const { number, queue, type, state, priority, run, addedAtMs, changedAtMs, payload } = job;
+  return {
+    ...{ number, id: idOf(job), queue, type, state, priority, addedAtMs, changedAtMs, payload },
+    attempt: run.attempt,
+    worker: run.claim?.worker,
+    result: run.result,
+    error: run.attempts.at(-1)?.error,
+  };
+}
+
+function problemOf(path: string, error: Error): StartupError {
+  const isMissing = (error as NodeJS.ErrnoException).code === 'ERR_MODULE_NOT_FOUND';
+  return new StartupError(
+    isMissing || /Cannot find module/.test(error.message)
+      ? '--sqlite needs the package libsql, which is not installed here: npm install libsql'
+      : `${path} cannot be written (${error.message}); start without --sqlite, or remove it`,
+  );
+}

@@ -1,0 +1,57 @@
+import type { ClientToServerHandlers } from '../../transport/generated/gossipraft/ClientToServer.ts';
+import type { GrpcService } from '../../transport/grpc/grpc-server.ts';
+import { ClientToServer } from '../../transport/grpc/proto-definitions.ts';
+import type { ServerContext } from '../core/server-context.ts';
+import { ackEntries } from './ack-entries.ts';
+import { backup } from './backup.ts';
+import { changeMembers } from './change-members.ts';
+import { describeServer } from './describe-server.ts';
+import { conversing, type Guard, streaming, unary } from './handlers.ts';
+import { createLegacyRejecter, isLegacyRequest, removedRpcService } from './legacy-clients.ts';
+import { openSession } from './open-session.ts';
+import { putEntries } from './put-entries.ts';
+import { queries } from './queries.ts';
+import { query } from './query.ts';
+import { wrongCluster } from './rejections.ts';
+import { transferLeadership } from './transfer-leadership.ts';
+import { watch } from './watch.ts';
+import { work } from './work.ts';
+
+/** The client API, together with the rejection of 0.1 clients. */
+export function createClientServices(
+  context: ServerContext,
+  warn: (message: string) => void,
+): GrpcService[] {
+  const reject = createLegacyRejecter(warn);
+  const checkVersion: Guard['check'] = request =>
+    isLegacyRequest(context.cluster(), request) ? reject() : undefined;
+  const implementation = clientService(context, checkVersion);
+  return [{ definition: ClientToServer.service, implementation }, removedRpcService(reject)];
+}
+
+/**
+ * What client servers ask of a server: the only way in for data. Each request has a file of its
+ * own; that it is meant for this cluster is checked here, once for all.
+ */
+export function clientService(
+  context: ServerContext,
+  checkVersion?: Guard['check'],
+): ClientToServerHandlers {
+  const guard: Guard = {
+    check: request => checkVersion?.(request) ?? wrongCluster(context.cluster(), request),
+    onError: context.onRequestError,
+  };
+  return {
+    OpenSession: unary(guard, openSession(context)),
+    PutEntries: conversing(guard, putEntries(context)),
+    AckEntries: streaming(guard, ackEntries(context), ended => ({ ended })),
+    Query: unary(guard, query(context)),
+    Queries: conversing(guard, queries(context)),
+    Watch: streaming(guard, watch(context), ended => ({ ended })),
+    Work: conversing(guard, work(context)),
+    TransferLeadership: unary(guard, transferLeadership(context)),
+    ChangeMembers: unary(guard, changeMembers(context)),
+    Backup: streaming(guard, backup(context), refused => ({ refused })),
+    DescribeServer: unary(guard, describeServer(context)),
+  };
+}

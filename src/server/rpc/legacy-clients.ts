@@ -1,0 +1,60 @@
+import type { ServiceDefinition } from '@grpc/grpc-js';
+import { version } from '../../common/platform/package.ts';
+import type { ClusterReference } from '../../consensus/state/cluster-identity.ts';
+import type { Refused } from '../../transport/generated/gossipraft/Refused.ts';
+import type { GrpcService } from '../../transport/grpc/grpc-server.ts';
+import { ClientToServer } from '../../transport/grpc/proto-definitions.ts';
+import { endWith } from './end-stream.ts';
+import type { Addressed, Streaming } from './handlers.ts';
+import { refused } from './rejections.ts';
+
+/** A 0.1 gateway retries many times per second. */
+const warningIntervalMs = 60_000;
+
+/** Release 0.1 sent the cluster's name in `cluster_id` and had no `cluster_name`. */
+export const isLegacyRequest = (own: ClusterReference, request: Addressed): boolean =>
+  request.clusterName === '' && request.clusterId === own.clusterName;
+
+/**
+ * Returns a function that rejects a 0.1 client. It also logs a warning, because the status
+ * commands of 0.1 report every rejection as an unreachable server.
+ */
+export function createLegacyRejecter(warn: (message: string) => void): () => Refused {
+  const detail =
+    `version mismatch: the client runs gossip-raft 0.1 and the server runs ${version}; ` +
+    'upgrade the client server (HTTP gateway) or command line';
+  let warnedAtMs = Number.NEGATIVE_INFINITY;
+  return () => {
+    if (performance.now() - warnedAtMs >= warningIntervalMs) {
+      warnedAtMs = performance.now();
+      warn(`rejected a request: ${detail}`);
+    }
+    // The only reason whose detail 0.1 shows for reads, writes and watches alike.
+    return refused('REFUSAL_WRONG_CLUSTER', detail);
+  };
+}
+
+/** Rejects the RPCs that only 0.1 had. That release reports UNIMPLEMENTED as a lost majority. */
+export function removedRpcService(reject: () => Refused): GrpcService {
+  // The old replies carried their rejection in field 2, like QueryReply, or 3, like WatchReply.
+  const { Query, Watch } = ClientToServer.service;
+  const methods = { ReadEntries: Query, ReadKeys: Query, ReadBatch: Watch, WatchKeys: Watch };
+  const definition = Object.fromEntries(
+    Object.entries(methods).map(([name, template]) => [
+      name,
+      {
+        ...template,
+        path: `/gossipraft.ClientToServer/${name}`,
+        // On the wire, a stream of one message is the same as a unary response.
+        responseStream: true,
+        requestDeserialize: () => ({}),
+      },
+    ]),
+  ) as ServiceDefinition;
+  const handle: Streaming<unknown, object> = call => {
+    const rejection = reject();
+    endWith(call, { refused: rejection, ended: rejection });
+  };
+  const implementation = Object.fromEntries(Object.keys(methods).map(name => [name, handle]));
+  return { definition, implementation };
+}

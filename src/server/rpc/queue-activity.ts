@@ -1,0 +1,42 @@
+import { jobStates } from '../../machines/jobs/job.ts';
+import { oldestReadyAtMs } from '../../machines/jobs/queries.ts';
+import { type JobsState, jobsSlot } from '../../machines/jobs/state.ts';
+import type { QueueActivity } from '../../transport/generated/gossipraft/QueueActivity.ts';
+import type { ServerContext } from '../core/server-context.ts';
+
+/** Bounds the size of a scrape and the time for which it occupies the server. */
+export const reportedQueuesMax = 2000;
+
+type Sources = Pick<ServerContext, 'meter' | 'dispatcher' | 'applyLoop' | 'clock'>;
+
+/**
+ * Describes every queue that has recent activity, stored jobs, stored settings or waiting workers.
+ * Above the limit, recently active queues come first, then those with the most ready jobs.
+ */
+export function describeQueues({ meter, dispatcher, applyLoop, clock }: Sources): {
+  readonly queues: QueueActivity[];
+  readonly omittedQueues: number;
+} {
+  const { table, configured } = applyLoop.state.states[jobsSlot.name] as JobsState;
+  const active = new Map(meter.activity().map(activity => [activity.queue, activity]));
+  const stored = table.queues().sort(([, a], [, b]) => b.countOf('ready') - a.countOf('ready'));
+  const names = new Set([
+    ...active.keys(),
+    ...stored.map(([name]) => name),
+    ...Array.from(configured.entries(), ([name]) => name),
+    ...dispatcher.awaitedQueues(),
+  ]);
+  const nowMs = clock.wallNow();
+  const queues = [...names].slice(0, reportedQueuesMax).map(queue => {
+    const lines = table.queue(queue);
+    const oldestMs = (lines && oldestReadyAtMs(table, lines)) ?? nowMs;
+    return {
+      ...active.get(queue),
+      queue,
+      oldestReadyAgeMs: Math.max(0, nowMs - oldestMs),
+      waitingWorkers: dispatcher.waitingFor(queue),
+      depths: Object.fromEntries(jobStates.map(state => [state, lines?.countOf(state) ?? 0])),
+    };
+  });
+  return { queues, omittedQueues: names.size - queues.length };
+}

@@ -1,0 +1,74 @@
+import { MalformedBytes } from '../../common/codec/byte-reader.ts';
+import { cutText } from '../../common/codec/byte-string.ts';
+import {
+  type Command,
+  decodeCommand,
+  findUndecodableItem,
+} from '../../machines/runtime/command.ts';
+import type { Refused } from '../../transport/generated/gossipraft/Refused.ts';
+import { MalformedMessage } from '../../transport/wire/validate.ts';
+import { validateTransaction } from '../validation/transaction.ts';
+import { refused } from './rejections.ts';
+
+const commandsPerRequestMax = 10_000;
+const violationMaxBytes = 500;
+
+export type TransactCommand = Extract<Command, { type: 'transact' }>;
+
+/** Some transactions of a message are at fault. The client resends the others. */
+export class InvalidTransactions extends MalformedMessage {
+  readonly refusal: Refused;
+
+  constructor(detail: string, transactions: number[], violations: string[] = []) {
+    super(detail);
+    this.refusal = { ...refused('REFUSAL_INVALID', detail), transactions, violations };
+  }
+}
+
+/**
+ * The commands of a client. An entry stays in the log for ever: what no machine would understand is
+ * refused at the door. Throws a MalformedMessage.
+ */
+export function readTransactions(commands: readonly Uint8Array[]): readonly TransactCommand[] {
+  const { length } = commands;
+  if (length === 0 || length > commandsPerRequestMax) {
+    throw new MalformedMessage(`expected 1 to ${commandsPerRequestMax} commands, got ${length}`);
+  }
+  let itemCount = 0;
+  const read = commands.map((bytes, place) => {
+    const command = decoded(bytes, place, itemCount);
+    // What else there is, servers alone may say.
+    if (command.type !== 'transact') {
+      throw new MalformedMessage(`command ${place} is no transaction`);
+    }
+    itemCount += command.items.length;
+    return command;
+  });
+  assertValid(read);
+  return read;
+}
+
+function decoded(bytes: Uint8Array, place: number, itemsBefore: number): Command {
+  try {
+    return decodeCommand(bytes);
+  } catch (error) {
+    if (!(error instanceof MalformedBytes)) throw error;
+    const detail = `command ${place} cannot be read: ${error.message}`;
+    const index = findUndecodableItem(bytes);
+    if (index === undefined) throw new MalformedMessage(detail);
+    throw new InvalidTransactions(detail, [itemsBefore + index]);
+  }
+}
+
+function assertValid(commands: readonly TransactCommand[]): void {
+  const indexes: number[] = [];
+  const violations: string[] = [];
+  for (const [index, { transaction }] of commands.flatMap(({ items }) => items).entries()) {
+    const violation = validateTransaction(transaction);
+    if (violation === undefined) continue;
+    indexes.push(index);
+    violations.push(cutText(violation, violationMaxBytes));
+  }
+  const [first] = violations;
+  if (first !== undefined) throw new InvalidTransactions(first, indexes, violations);
+}

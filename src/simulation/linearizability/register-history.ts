@@ -1,0 +1,83 @@
+import { unreachable } from '../../common/assert.ts';
+import { judge, type Kind, stepsMaxDefault, type Timed } from './checker.ts';
+
+/** A value of a key; undefined: there is no such key. */
+export type KeyValue = string | undefined;
+
+export type RegisterAction =
+  | { readonly type: 'read'; readonly saw: KeyValue }
+  | { readonly type: 'write'; readonly value: KeyValue }
+  /** Adds to a whole number; `saw` is the sum, when it is known. */
+  | { readonly type: 'add'; readonly by: number; readonly saw: KeyValue }
+  /** Writes when the key has the expected value; `wrote` tells whether it did, when known. */
+  | {
+      readonly type: 'compareAndSet';
+      readonly expected: KeyValue;
+      readonly value: KeyValue;
+      readonly wrote: boolean | undefined;
+    };
+
+/** One request of one client about one key. */
+export type KeyOperation = Timed<RegisterAction> & { readonly key: string };
+
+export type KeyVerdict =
+  | { readonly type: 'linearizable'; readonly operations: number; readonly steps: number }
+  | { readonly type: 'violated' | 'undecided'; readonly key: string; readonly detail: string };
+
+/** Keys are independent of each other here, so each is judged alone. */
+export function checkKeys(
+  history: readonly KeyOperation[],
+  stepsMax = stepsMaxDefault,
+): KeyVerdict {
+  const byKey = new Map<string, KeyOperation[]>();
+  for (const timed of history) {
+    const operations = byKey.get(timed.key);
+    if (operations === undefined) byKey.set(timed.key, [timed]);
+    else operations.push(timed);
+  }
+  let steps = 0;
+  for (const [key, operations] of byKey) {
+    const judgement = judge(register, operations.filter(isTelling), stepsMax);
+    if (judgement.type !== 'linearizable') {
+      return { type: judgement.type, key, detail: judgement.detail };
+    }
+    steps += judgement.steps;
+  }
+  return { type: 'linearizable', operations: history.length, steps };
+}
+
+/** A read that nobody saw the answer of says nothing. */
+const isTelling = ({ operation, returnedAt }: KeyOperation): boolean =>
+  operation.type !== 'read' || returnedAt !== undefined;
+
+type Register = { readonly value: KeyValue };
+
+/** One key, which is read and written as a whole. */
+const register: Kind<Register, RegisterAction> = {
+  initial: { value: undefined },
+  step: (state, { operation: action, returnedAt }) => {
+    const isKnown = returnedAt !== undefined;
+    switch (action.type) {
+      case 'read':
+        return action.saw === state.value ? state : undefined;
+      case 'write':
+        return { value: action.value };
+      case 'add': {
+        const sum = String(BigInt(state.value ?? '0') + BigInt(action.by));
+        return isKnown && action.saw !== sum ? undefined : { value: sum };
+      }
+      case 'compareAndSet': {
+        const wouldWrite = state.value === action.expected;
+        if (isKnown && action.wrote !== wouldWrite) return undefined;
+        return wouldWrite ? { value: action.value } : state;
+      }
+      default:
+        return unreachable(action);
+    }
+  },
+  byItself: () => [],
+  isLook: action =>
+    action.type === 'read' || (action.type === 'compareAndSet' && action.wrote === false),
+  textOf: ({ value }) => value ?? 'absent',
+  tell: action => JSON.stringify(action),
+};

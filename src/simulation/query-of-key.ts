@@ -1,7 +1,0 @@
-import { type ByteString, endOfKey } from '../codec/byte-string.ts';
-import { keyRange } from '../machines/keys/key-range.ts';
-import type { QueryFields } from '../machines/machines.ts';
-
-/** A query for one key, as of a revision; 0: the newest. */
-export const queryOfKey = (key: ByteString, revision: number): QueryFields<'keys.range'> =>
-  keyRange({ start: key, end: endOfKey(key), limit: 1, revision });

@@ -1,0 +1,132 @@
+import type { Desk } from '../../host/jobs/dispatcher.ts';
+import type { TakerWanting } from '../../machines/jobs/worker-operations.ts';
+import type { Surroundings } from '../cluster/environment.ts';
+import type { HandedJobs, HandedListener } from '../cluster/replies.ts';
+import type { SimulatedServer } from '../cluster/server.ts';
+import type { Random } from '../core/random.ts';
+
+type Want = {
+  readonly taker: TakerWanting;
+  readonly got: (jobs: HandedJobs) => void;
+  /** Since then it waits for nothing but to be told what it has. */
+  settlingAtMs: number | undefined;
+};
+type Stream = { readonly server: SimulatedServer; readonly life: number; readonly desk: Desk };
+
+/**
+ * A client server that gets jobs for its workers, over one stream to whoever leads. The stream
+ * breaks now and then, most often with an answer on its way: then all is asked for again, under the
+ * same ids.
+ */
+export class SimulatedDesk {
+  readonly #around: Surroundings;
+  readonly #servers: readonly SimulatedServer[];
+  readonly #random: Random;
+  readonly #breaks: number;
+  readonly #wants = new Map<string, Want>();
+  #stream: Stream | undefined;
+  #isStopped = false;
+
+  constructor(
+    servers: readonly SimulatedServer[],
+    around: Surroundings,
+    draws: { readonly random: Random; readonly breaks: number },
+  ) {
+    this.#servers = servers;
+    this.#around = around;
+    this.#random = draws.random;
+    this.#breaks = draws.breaks;
+  }
+
+  start(): void {
+    const pauseMs = this.#around.options.timings.heartbeatIntervalMs * this.#random.between(0.2, 1);
+    this.#around.queue.push(this.#around.now() + pauseMs, () => {
+      if (this.#isStopped) return;
+      if (this.#isBroken()) this.#connect();
+      this.start();
+    });
+  }
+
+  stop(): void {
+    this.#isStopped = true;
+    this.#leave();
+  }
+
+  /** Somebody was not told in time that it has nothing. */
+  hasForgotten(patienceMs: number): boolean {
+    const longAgoMs = this.#around.now() - patienceMs;
+    return [...this.#wants.values()].some(
+      ({ settlingAtMs = Number.POSITIVE_INFINITY }) => settlingAtMs < longAgoMs,
+    );
+  }
+
+  want(taker: TakerWanting, got: Want['got']): void {
+    const want = { taker, got, settlingAtMs: undefined };
+    this.#wants.set(taker.id, want);
+    if (this.#stream !== undefined) this.#ask(this.#stream, want);
+  }
+
+  /** It waits no longer, and is told what it has got. */
+  settle(id: string): void {
+    const want = this.#wants.get(id);
+    if (want === undefined) return;
+    want.settlingAtMs = this.#around.now();
+    this.#later(() => this.#stream?.desk.settle(id));
+  }
+
+  #ask({ desk }: Stream, { taker, settlingAtMs }: Want): void {
+    this.#later(() => {
+      desk.want(taker);
+      if (settlingAtMs !== undefined) desk.settle(taker.id);
+    });
+  }
+
+  #isBroken(): boolean {
+    const { server, life } = this.#stream ?? {};
+    const isGone = server?.process === undefined || server.life !== life;
+    // As the real one does: who says nothing for long is given up.
+    const isSilent = server?.isPaused === true && this.#random.chance(0.1);
+    return isGone || isSilent || this.#random.chance(this.#breaks / 5);
+  }
+
+  #connect(): void {
+    this.#leave();
+    const leaders = this.#servers.filter(({ isLeader }) => isLeader);
+    const server = leaders[this.#random.below(leaders.length)];
+    // What comes over a stream that was given up is lost.
+    let isOpen = true;
+    const listener: HandedListener = {
+      handed: (id, jobs) => this.#later(() => isOpen && this.#hear(id, jobs)),
+      ended: () => this.#later(() => isOpen && this.#leave()),
+    };
+    const desk = server?.door.openDesk(listener);
+    if (server === undefined || desk === undefined) return;
+    const close = (): void => {
+      isOpen = false;
+      desk.close();
+    };
+    this.#stream = { server, life: server.life, desk: { ...desk, close } };
+    for (const want of this.#wants.values()) this.#ask(this.#stream, want);
+  }
+
+  #hear(id: string, jobs: HandedJobs): void {
+    if (this.#random.chance(this.#breaks)) {
+      this.#around.marks.note('jobs lost on their way');
+      this.#leave();
+      return;
+    }
+    const want = this.#wants.get(id);
+    this.#wants.delete(id);
+    this.#around.oracle.chronicle.jobs.received(jobs.map(({ run }) => run.token));
+    want?.got(jobs);
+  }
+
+  #leave(): void {
+    this.#stream?.desk.close();
+    this.#stream = undefined;
+  }
+
+  #later(run: () => void): void {
+    this.#around.queue.push(this.#around.now() + this.#around.options.network.delayMs, run);
+  }
+}

@@ -1,0 +1,217 @@
+import { randomUUID } from 'node:crypto';
+import { linkSync, readFileSync, renameSync, rmSync, writeFileSync } from 'node:fs';
+import { hostname } from 'node:os';
+import { join } from 'node:path';
+import { StartupError } from '../../common/errors/startup-error.ts';
+import { type FileLock, tryLock } from './flock.ts';
+
+/*
+ * Mutual exclusion comes from flock(2) on the directory itself, which needs no free space and
+ * cannot be deleted by mistake. The owner also keeps a PID file, `lock`. It names the owner in
+ * errors, and it is the only lock that releases up to 0.3.0 take and respect.
+ */
+export type DirectoryLock = FileLock;
+
+type Owner = {
+  readonly pid: number;
+  readonly startedAt: string;
+  /** Absent up to 0.3.0. An owner that records its host also holds a flock on the PID file. */
+  readonly host?: string;
+};
+
+const attempts = 10;
+const draftPrefix = '.gossip-raft-lock-';
+
+/**
+ * Locks the directory for this process, or throws a StartupError if it is in use. `beforeWrite`
+ * runs under the lock before the PID file is written, so that it can free disk space.
+ */
+export function lockDirectory(directory: string, beforeWrite?: () => void): DirectoryLock {
+  const lock = acquire(directory, 'exclusive');
+  try {
+    beforeWrite?.();
+    const pidFile = createPidFile(directory);
+    let isHeld = true;
+    const release = (): void => {
+      if (!isHeld) return;
+      isHeld = false;
+      try {
+        pidFile.release();
+      } finally {
+        lock.release();
+      }
+    };
+    return { release };
+  } catch (error) {
+    lock.release();
+    throw error;
+  }
+}
+
+/** Keeps servers out while the directory is read. Writes nothing, and admits other readers. */
+export const lockDirectoryForReading = (directory: string): DirectoryLock =>
+  acquire(directory, 'shared');
+
+/** What a process that died while it took the lock has left; those of the living stay. */
+export function sweepDrafts(directory: string, names: readonly string[]): void {
+  for (const name of names) {
+    const path = join(directory, name);
+    if (name.startsWith(draftPrefix) || isStaleLegacyDraft(name, path)) {
+      rmSync(path, { force: true });
+    }
+  }
+}
+
+/** Drafts were named `lock.PID` up to 0.3.0. Only the content tells them from a user's files. */
+function isStaleLegacyDraft(name: string, path: string): boolean {
+  const pid = /^lock\.(?:dead\.)?(\d+)$/.exec(name)?.[1];
+  if (pid === undefined || readOwner(path) === undefined) return false;
+  return !isAlive({ pid: Number(pid), startedAt: '' });
+}
+
+function acquire(directory: string, mode: 'shared' | 'exclusive'): FileLock {
+  const lock = tryLock(directory, mode);
+  try {
+    const path = join(directory, 'lock');
+    const owner = readOwner(path);
+    if (owner !== undefined && isHeldBy(owner, path)) throw inUse(directory, owner);
+    if (lock === undefined) throw inUse(directory, undefined);
+    return lock;
+  } catch (error) {
+    lock?.release();
+    throw error;
+  }
+}
+
+function createPidFile(directory: string): FileLock {
+  const path = join(directory, 'lock');
+  const startedAt = statOf(process.pid).startTime ?? '';
+  const own: Owner = { pid: process.pid, startedAt, host: hostname() };
+  const draft = join(directory, `${draftPrefix}${randomUUID()}`);
+  let lock: FileLock | undefined;
+  const release = (): void => {
+    releaseIfOwn(path, own);
+    lock?.release();
+  };
+  try {
+    writeFileSync(draft, JSON.stringify(own), { mode: 0o600 });
+    // NFS shows other hosts the locks on files that are open for writing, not on directories.
+    lock = tryLock(draft, 'exclusive', 'r+');
+    for (let attempt = 0; attempt < attempts; attempt += 1) {
+      if (tryLink(draft, path)) return { release };
+      removeIfDead(directory, path);
+    }
+    throw inUse(directory, undefined);
+  } catch (error) {
+    lock?.release();
+    throw error;
+  } finally {
+    rmSync(draft, { force: true });
+  }
+}
+
+/** A PID means nothing in another namespace, so it decides only for releases up to 0.3.0. */
+function isHeldBy(owner: Owner, path: string): boolean {
+  if (owner.host === undefined) return isAlive(owner);
+  try {
+    const probe = tryLock(path, 'shared');
+    probe?.release();
+    return probe === undefined;
+  } catch (error) {
+    if ((error as NodeJS.ErrnoException).code === 'ENOENT') return false;
+    throw error;
+  }
+}
+
+const readOwner = (path: string): Owner | undefined => parse(readIfPresent(path) ?? '');
+
+/** A link is made whole or not at all, so a lock file is never seen half written. */
+function tryLink(draft: string, path: string): boolean {
+  try {
+    linkSync(draft, path);
+    return true;
+  } catch (error) {
+    if ((error as NodeJS.ErrnoException).code === 'EEXIST') return false;
+    throw error;
+  }
+}
+
+function removeIfDead(directory: string, path: string): void {
+  const text = readIfPresent(path);
+  if (text === undefined) return;
+  const owner = parse(text);
+  if (owner !== undefined && isHeldBy(owner, path)) throw inUse(directory, owner);
+  // A power loss can leave our own PID file empty or filled with zeros.
+  if (owner === undefined && text.replaceAll('\0', '') !== '') {
+    throw new StartupError(
+      `${path} is not a gossip-raft lock file, but that name is reserved; move the file away`,
+    );
+  }
+  // Moved aside before it is removed: another process may have replaced it since we looked.
+  const aside = join(directory, `${draftPrefix}${randomUUID()}`);
+  try {
+    renameSync(path, aside);
+    if (readIfPresent(aside) !== text) linkSync(aside, path);
+  } catch {
+    // Somebody else was faster; the next attempt sees the new owner.
+  }
+  rmSync(aside, { force: true });
+}
+
+function releaseIfOwn(path: string, own: Owner): void {
+  if (readIfPresent(path) === JSON.stringify(own)) rmSync(path, { force: true });
+}
+
+function readIfPresent(path: string): string | undefined {
+  try {
+    return readFileSync(path, 'utf8');
+  } catch {
+    return undefined;
+  }
+}
+
+function parse(text: string): Owner | undefined {
+  try {
+    const { pid, startedAt, host } = JSON.parse(text) as Partial<Owner>;
+    return Number.isSafeInteger(pid) && typeof startedAt === 'string'
+      ? { pid: pid as number, startedAt, ...(typeof host === 'string' && { host }) }
+      : undefined;
+  } catch {
+    return undefined;
+  }
+}
+
+function isAlive({ pid, startedAt }: Owner): boolean {
+  try {
+    process.kill(pid, 0);
+  } catch (error) {
+    if ((error as NodeJS.ErrnoException).code === 'ESRCH') return false;
+  }
+  const { state, startTime } = statOf(pid);
+  // It is dead, and only its parent has not asked for its exit code yet.
+  if (state === 'Z' || state === 'X') return false;
+  // The same number may have been given to another process since.
+  return startTime === undefined || startedAt === '' || startTime === startedAt;
+}
+
+/**
+ * What a process does, and when it was started, in ticks since boot; undefined where the system
+ * does not tell.
+ */
+function statOf(pid: number): { readonly state?: string; readonly startTime?: string } {
+  const stat = readIfPresent(`/proc/${pid}/stat`);
+  // The name before it may hold anything, parentheses too.
+  const fields = stat?.slice(stat.lastIndexOf(')') + 2).split(' ') ?? [];
+  const [state, startTime] = [fields[0], fields[19]];
+  return state === undefined || startTime === undefined ? {} : { state, startTime };
+}
+
+function inUse(directory: string, owner: Owner | undefined): StartupError {
+  const holder = owner === undefined ? 'another process' : `process ${owner.pid}`;
+  const isElsewhere = owner?.host !== undefined && owner.host !== hostname();
+  const location = isElsewhere ? ` on the host or container ${JSON.stringify(owner.host)}` : '';
+  return new StartupError(
+    `the data directory ${directory} is in use by ${holder}${location}; ` +
+      'stop that process, or choose another directory with --data-dir',
+  );
+}

@@ -1,0 +1,32 @@
+import { isArchiveName } from '../archive/journal-archive.ts';
+import { firstIndexOf } from '../log/segment.ts';
+import { isSnapshotName } from '../snapshot/snapshot-file.ts';
+
+/*
+ * A data directory is often the root of a volume that holds other files too. Match whole names,
+ * never just an extension, before moving or deleting anything in it.
+ */
+
+export const metadataName = 'metadata.json';
+
+const temporaryNames = new Set([
+  'metadata.json.new',
+  'snapshot.new',
+  'snapshot.part',
+  'entries.new',
+  'reserve.new',
+  'reserve-metadata.new',
+]);
+
+/** The metadata, a log segment, a snapshot or a journal archive file. */
+export const isStateFile = (name: string): boolean =>
+  name === metadataName ||
+  firstIndexOf(name) !== undefined ||
+  isSnapshotName(name) ||
+  isArchiveName(name);
+
+/** The SQLite mirror of the state. */
+export const isDatabaseFile = (name: string): boolean => /^raft\.db(-wal|-shm)?$/.test(name);
+
+/** An incomplete file, which the next holder of the directory lock may delete. */
+export const isTemporaryFile = (name: string): boolean => temporaryNames.has(name);

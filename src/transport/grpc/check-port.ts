@@ -1,0 +1,14 @@
+import { createServer } from 'node:net';
+import { type Endpoint, hostName } from '../../common/addresses.ts';
+
+/** Why nobody on this machine could listen there now; undefined: it is free. */
+export function listenProblem({
+  host,
+  port,
+}: Endpoint): Promise<NodeJS.ErrnoException | undefined> {
+  const probe = createServer();
+  return new Promise(resolve => {
+    probe.once('error', resolve);
+    probe.listen(port, hostName(host), () => probe.close(() => resolve(undefined)));
+  });
+}

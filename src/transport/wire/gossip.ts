@@ -1,0 +1,111 @@
+import type {
+  Config,
+  ConfigId,
+  DigestEntry,
+  Envelope,
+  GossipEntry,
+  Position,
+} from '../../consensus/state/types.ts';
+import type {
+  Config as WireConfig,
+  Config__Output as WireConfigRead,
+} from '../generated/gossipraft/Config.ts';
+import type { ConfigId__Output as WireConfigId } from '../generated/gossipraft/ConfigId.ts';
+import type { DigestEntry__Output as WireDigestEntry } from '../generated/gossipraft/DigestEntry.ts';
+import type {
+  Envelope as WireEnvelope,
+  Envelope__Output as WireEnvelopeRead,
+} from '../generated/gossipraft/Envelope.ts';
+import type {
+  GossipEntry as WireGossipEntry,
+  GossipEntry__Output as WireGossipEntryRead,
+} from '../generated/gossipraft/GossipEntry.ts';
+import type { Position__Output as WirePosition } from '../generated/gossipraft/Position.ts';
+import { readFact, writeFact } from './fact.ts';
+import { count, duration, name, optionalName, present, written } from './validate.ts';
+
+/* Between the core's words and the wire's, both ways. What comes from the wire is checked whole. */
+
+/** Leaves out what is undefined: the encoder takes no undefined fields. */
+const given = <Key extends string, T>(key: Key, value: T | undefined): { [K in Key]?: T } =>
+  (value === undefined ? {} : { [key]: value }) as { [K in Key]?: T };
+
+export function readPosition(wire: WirePosition | null | undefined, field: string): Position {
+  const { term, index } = present(wire, field);
+  return { term: count(term, `${field}.term`), index: count(index, `${field}.index`) };
+}
+
+function readConfigId(wire: WireConfigId | null, field: string): ConfigId {
+  const { term, version } = present(wire, field);
+  return { term: count(term, `${field}.term`), version: count(version, `${field}.version`) };
+}
+
+export const writeGossipEntry = ({ fact, ageMs }: GossipEntry): WireGossipEntry => ({
+  fact: writeFact(fact),
+  ageMs,
+});
+
+export const readGossipEntry = ({ fact, ageMs }: WireGossipEntryRead): GossipEntry => ({
+  fact: readFact(fact),
+  ageMs: duration(ageMs, 'ageMs'),
+});
+
+export const writeConfig = ({ clusterId, id, members }: Config): WireConfig => ({
+  ...given('clusterId', clusterId),
+  id,
+  members: members.map(({ directoryId, ...member }) => ({
+    ...member,
+    ...given('directoryId', directoryId),
+  })),
+});
+
+export function readConfig({ clusterId, id, members }: WireConfigRead): Config {
+  return {
+    clusterId: optionalName(clusterId, 'config.clusterId'),
+    id: readConfigId(id, 'config.id'),
+    members: members.map(member => ({
+      id: name(member.id, 'member.id'),
+      address: name(member.address, 'member.address'),
+      directoryId: optionalName(member.directoryId, 'member.directoryId'),
+      isVoter: member.isVoter,
+      isLeaving: member.isLeaving,
+      hasMoved: member.hasMoved,
+    })),
+  };
+}
+
+const readDigestEntry = (wire: WireDigestEntry): DigestEntry => ({
+  owner: name(wire.owner, 'digest.owner'),
+  incarnation: count(wire.incarnation, 'digest.incarnation'),
+  sequence: count(wire.sequence, 'digest.sequence'),
+});
+
+export function writeEnvelope(envelope: Envelope): WireEnvelope {
+  const { config, digest, clusterId } = envelope;
+  return written<WireEnvelope>({
+    clusterId,
+    clusterName: envelope.clusterName,
+    from: envelope.from,
+    fromDirectoryId: envelope.fromDirectoryId,
+    to: envelope.to,
+    term: envelope.term,
+    facts: envelope.facts.map(writeGossipEntry),
+    digest: [...(digest ?? [])],
+    hasDigest: digest !== undefined,
+    config: config === undefined ? undefined : writeConfig(config),
+  });
+}
+
+export function readEnvelope(wire: WireEnvelopeRead): Envelope {
+  return {
+    clusterId: optionalName(wire.clusterId, 'clusterId'),
+    clusterName: name(wire.clusterName, 'clusterName'),
+    from: name(wire.from, 'from'),
+    fromDirectoryId: name(wire.fromDirectoryId, 'fromDirectoryId'),
+    to: name(wire.to, 'to'),
+    term: count(wire.term, 'term'),
+    facts: wire.facts.map(readGossipEntry),
+    digest: wire.hasDigest ? wire.digest.map(readDigestEntry) : undefined,
+    config: wire.config === null ? undefined : readConfig(wire.config),
+  };
+}

@@ -1,0 +1,96 @@
+import { asBuffer } from '../../common/codec/byte-string.ts';
+import type { Position } from '../../consensus/state/types.ts';
+import type {
+  FetchSnapshotReply as WireReply,
+  FetchSnapshotReply__Output as WireReplyRead,
+} from '../generated/gossipraft/FetchSnapshotReply.ts';
+import type { FetchSnapshotRequest__Output as WireRequest } from '../generated/gossipraft/FetchSnapshotRequest.ts';
+import type { SnapshotHeader__Output as WireHeader } from '../generated/gossipraft/SnapshotHeader.ts';
+import { type Assembly, partsOf, pieceMaxBytes } from './chunks.ts';
+import { readPosition } from './gossip.ts';
+import { count, MalformedMessage, present } from './validate.ts';
+
+/* What servers say that pass a snapshot on, or ask for one, checked: it is written as it comes. */
+
+export type TransferRequest = {
+  /** The snapshot of which `offset` bytes are there already. */
+  readonly known: Position | undefined;
+  readonly offset: number;
+  readonly afterSeq: number;
+  /** 0: the snapshot, and what was posted up to it. */
+  readonly throughSeq: number;
+  readonly takesParts: boolean;
+};
+
+export function readTransferRequest(request: WireRequest): TransferRequest {
+  const { position, offset, afterSeq, throughSeq, takesParts } = request;
+  return {
+    known: position === null ? undefined : readPosition(position, 'position'),
+    offset: count(offset, 'offset'),
+    afterSeq: count(afterSeq, 'after_seq'),
+    throughSeq: count(throughSeq, 'through_seq'),
+    takesParts,
+  };
+}
+
+type TransferHeader = {
+  readonly position: Position;
+  readonly sizeBytes: number;
+  /** Where it begins: what lies before is there already. */
+  readonly offset: number;
+};
+
+/** `knownBytes`: how much of a file the receiver has said to have. */
+export function readTransferHeader(header: WireHeader, knownBytes: number): TransferHeader {
+  const position = readPosition(header.position, 'position');
+  const sizeBytes = count<number>(header.sizeBytes, 'size_bytes');
+  const { offset } = header;
+  if ((offset !== 0 && offset !== knownBytes) || offset > sizeBytes) {
+    throw new MalformedMessage(`offset is ${offset}, and ${knownBytes} bytes are here`);
+  }
+  return { position, sizeBytes, offset };
+}
+
+/** For who takes it, in parts: on a slow line a large batch looks like silence. */
+export function* writeTransferredBatch(
+  batch: TransferredBatch,
+  { takesParts }: Pick<TransferRequest, 'takesParts'>,
+): Generator<WireReply> {
+  if (!takesParts || batch.data.length <= pieceMaxBytes) {
+    yield { batch: { ...batch, data: asBuffer(batch.data) } };
+    return;
+  }
+  for (const { bytes, piece } of partsOf(batch.data)) {
+    yield { batch: { ...batch, data: asBuffer(bytes) }, piece };
+  }
+}
+
+type TransferredBatch = {
+  readonly index: number;
+  readonly term: number;
+  readonly wallMs: number;
+  readonly firstSeq: number;
+  readonly count: number;
+  readonly data: Uint8Array;
+};
+
+/** Undefined while parts of it are missing. */
+export function readTransferredBatch(
+  { batch: wire, piece }: Pick<WireReplyRead, 'batch' | 'piece'>,
+  assembly: Assembly,
+): TransferredBatch | undefined {
+  const batch = present(wire, 'batch');
+  const firstSeq = count<number>(batch.firstSeq, 'first_seq');
+  const objects = count<number>(batch.count, 'count');
+  if (firstSeq === 0 || objects === 0) throw new MalformedMessage('a batch holds no object');
+  const data = piece === null ? batch.data : assembly.take(String(firstSeq), batch.data, piece);
+  if (data === undefined) return undefined;
+  return {
+    index: count(batch.index, 'index'),
+    term: count(batch.term, 'term'),
+    wallMs: count(batch.wallMs, 'wall_ms'),
+    firstSeq,
+    count: objects,
+    data,
+  };
+}
