@@ -61,3 +61,6 @@ export const jobDurationBoundsMs: readonly number[] = [
 export const timerMaxMs = 2 ** 31 - 1;
 
 export const levelMax = 10;
+
+/** A running total that several data structures share. */
+export type MemoryCounter = { bytes: number };

@@ -1,6 +1,6 @@
 import { captureState } from '../../src/machines/runtime/snapshot-records.ts';
 import { putKey } from '../fixtures/commands.ts';
-import { LogOn, restored } from '../machines/frame/log-on.ts';
+import { LogOn, restored } from '../machines/runtime/log-on.ts';
 import { cpuOf, few, measured, print, told } from './measured.ts';
 
 /* How long a snapshot of very many keys holds up everything else, and what a restart reads. */

@@ -1,5 +1,5 @@
 import test from 'ava';
-import { forkDamage } from '../damage/fork-damage.ts';
+import { forkDamage } from '../corruption/fork-damage.ts';
 
 /** The same ones each time; `npm run damage` tries all of them. */
 const trialsMax = 40;

@@ -11,7 +11,7 @@ import {
   Raft,
   ServerToServer,
 } from '../../src/transport/grpc/proto-definitions.ts';
-import { mutateBytes } from '../codec/mutate-bytes.ts';
+import { mutateBytes } from '../common/codec/mutate-bytes.ts';
 import { append, only } from '../fixtures/commands.ts';
 import { testUnless } from '../fixtures/prerequisites.ts';
 import { buildRelease, missingRelease, type Release } from '../fixtures/release-build.ts';

@@ -1,4 +1,4 @@
-import { checkHealth } from '../client/health-cases.ts';
+import { checkHealth } from '../client/cluster/health-cases.ts';
 import { checkPages } from '../client/pages-check.ts';
 import { checkEventResponses } from './event-responses.ts';
 import { checkHosts } from './known-hosts.ts';

@@ -11,7 +11,7 @@ import { answerQuery, changesAfter } from '../../src/machines/runtime/query.ts';
 import type { QueryAnswer, QueryFields, QueryName } from '../../src/machines/runtime/registry.ts';
 import type { Transaction } from '../../src/machines/runtime/transaction.ts';
 import { type Asked, askApp, type Told } from '../fixtures/without-socket.ts';
-import { LogOn } from '../machines/frame/log-on.ts';
+import { LogOn } from '../machines/runtime/log-on.ts';
 
 export const bodyMaxBytes = 4 * 1024 * 1024;
 /** Lets in whoever comes in a test. */

@@ -2,9 +2,9 @@ import test from 'ava';
 import { utf8BytesOf } from '../../src/common/codec/byte-string.ts';
 import type { NodeStanding } from '../../src/machines/services/node.ts';
 import type { ServicesState } from '../../src/machines/services/state.ts';
-import { badDocuments } from '../compose/bad-documents.ts';
 import { unitOf } from '../fixtures/fleet.ts';
 import type { Told } from '../fixtures/without-socket.ts';
+import { badDocuments } from '../orchestrator/compose/bad-documents.ts';
 import { JobsApp } from './jobs-app.ts';
 
 /* The routes of services, over a log of their own. */

@@ -8,7 +8,7 @@ import { canonical, withoutTimes } from '../../src/simulation/models/canonical.t
 import type { Known, Question } from '../../src/simulation/models/model.ts';
 import { itemsText, ModelLog } from '../../src/simulation/models/model-log.ts';
 import { answerOf } from '../../src/simulation/models/model-transaction.ts';
-import { LogOn } from './frame/log-on.ts';
+import { LogOn } from './runtime/log-on.ts';
 import { blindView } from './stage.ts';
 
 /** Machines on a log, beside what the models make of the same log. */

@@ -28,11 +28,11 @@ import { validateTransaction } from '../../src/server/validation/transaction.ts'
 import { Random } from '../../src/simulation/core/random.ts';
 import { ModelLog } from '../../src/simulation/models/model-log.ts';
 import { models } from '../../src/simulation/models/models.ts';
-import { valueBySeed } from '../codec/chance-reader.ts';
-import { forEachSeed } from '../codec/mutate-bytes.ts';
+import { valueBySeed } from '../common/codec/chance-reader.ts';
+import { forEachSeed } from '../common/codec/mutate-bytes.ts';
 import { alone } from '../fixtures/commands.ts';
-import { changes, conditions, type Declared, operations, queries } from './frame/any-values.ts';
-import { LogOn } from './frame/log-on.ts';
+import { changes, conditions, type Declared, operations, queries } from './runtime/any-values.ts';
+import { LogOn } from './runtime/log-on.ts';
 import { blindView } from './stage.ts';
 
 /*

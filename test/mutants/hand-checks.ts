@@ -1,6 +1,6 @@
 import { isDeepStrictEqual } from 'node:util';
+import { told, toldLeaderships } from '../common/events/told-leadership.ts';
 import { checkOddFile, oddFiles } from '../config/odd-files.ts';
-import { told, toldLeaderships } from '../events/told-leadership.ts';
 import { findIn, recordChecks } from '../server/kept-records.ts';
 
 /** What people write, and what is written for them: the first thing that is not as it shall be. */

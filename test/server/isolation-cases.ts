@@ -14,7 +14,7 @@ import { only, putKey } from '../fixtures/commands.ts';
 import { clientOfFakes } from '../fixtures/fake-servers.ts';
 import { Owner } from '../fixtures/owner.ts';
 import { until } from '../fixtures/until.ts';
-import { LogOn } from '../machines/frame/log-on.ts';
+import { LogOn } from '../machines/runtime/log-on.ts';
 
 const cluster = { clusterId: 'id', clusterName: 'test' };
 const throwBug = (): never => {

@@ -4,9 +4,9 @@ import { join } from 'node:path';
 import { latenciesOf } from '../bench/figures.ts';
 import { type HttpLoad, sendAll } from '../bench/http-load.ts';
 import { requestsFor } from '../bench/own-side.ts';
-import { addressOf, inNetworkOf, openLaboratory } from '../cuts/laboratory.ts';
-import { serverPort, startOurs, type Word } from '../cuts/systems.ts';
 import { until } from '../fixtures/until.ts';
+import { addressOf, inNetworkOf, openLaboratory } from '../partitions/laboratory.ts';
+import { serverPort, startOurs, type Word } from '../partitions/systems.ts';
 import { type Figures, line, loads, objectBytes, perZone, zones } from './plan.ts';
 import { openDoor, Way } from './way.ts';
 

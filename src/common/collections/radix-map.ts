@@ -1,4 +1,4 @@
-import type { MemoryCounter } from '../../machines/contract/memory-estimate.ts';
+import type { MemoryCounter } from '../types.ts';
 import { assert } from '../assert.ts';
 
 /** Children, or items, of a node. */

@@ -1,5 +1,5 @@
 import { NumberedMap } from '../../common/collections/radix-map.ts';
-import type { MemoryCounter } from '../contract/memory-estimate.ts';
+import type { MemoryCounter } from '../../common/types.ts';
 
 /** Numbers of jobs, by their places. */
 export type Line = NumberedMap<number>;

@@ -1,6 +1,6 @@
 import { Alarms } from '../../common/collections/indexed-heap.ts';
 import { NumberedMap } from '../../common/collections/radix-map.ts';
-import type { MemoryCounter } from '../contract/memory-estimate.ts';
+import type { MemoryCounter } from '../../common/types.ts';
 import {
   bytesOfJob,
   isAtRest,

@@ -1,5 +1,5 @@
 import { NumberedMap } from '../../common/collections/radix-map.ts';
-import type { MemoryCounter } from '../contract/memory-estimate.ts';
+import type { MemoryCounter } from '../../common/types.ts';
 import { GroupedLine, type Line } from './fair-queue.ts';
 import { type JobRecord, type JobState, priorityMax } from './job.ts';
 

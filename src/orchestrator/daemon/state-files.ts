@@ -2,7 +2,7 @@ import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { setTimeout as wait } from 'node:timers/promises';
 import { StartupError } from '../../common/errors/startup-error.ts';
-import { tryLock } from '../../storage/fs/flock.ts';
+import { tryLock } from '../../common/platform/flock.ts';
 import type { AgentMemory, AgentOptions } from '../agent/agent.ts';
 import { overwrite } from '../drivers/overwrite.ts';
 import { startOf } from '../drivers/process/process-record.ts';

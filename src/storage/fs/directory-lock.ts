@@ -3,7 +3,7 @@ import { linkSync, readFileSync, renameSync, rmSync, writeFileSync } from 'node:
 import { hostname } from 'node:os';
 import { join } from 'node:path';
 import { StartupError } from '../../common/errors/startup-error.ts';
-import { type FileLock, tryLock } from './flock.ts';
+import { type FileLock, tryLock } from '../../common/platform/flock.ts';
 
 /*
  * Mutual exclusion comes from flock(2) on the directory itself, which needs no free space and

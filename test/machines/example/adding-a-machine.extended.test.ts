@@ -7,7 +7,7 @@ import type { Transaction } from '../../../src/machines/runtime/transaction.ts';
 import type * as RunSeed from '../../../src/simulation/run-seed.ts';
 import { askApp } from '../../fixtures/without-socket.ts';
 import { openTurnstile } from '../../gateway/jobs-app.ts';
-import type * as OnLog from '../frame/log-on.ts';
+import type * as OnLog from '../runtime/log-on.ts';
 import { CopiedHouse, filesOfPage } from './copied-house.ts';
 
 /* The machine of docs/adding-a-machine.md, in a copy of the program. */
@@ -49,7 +49,7 @@ test('it lives by the rules of the house, and all that it says can be written an
     house.run('@biomejs/biome/bin/biome', 'check', '--error-on-warnings', ...written),
     undefined,
   );
-  const tests = ['test/house/tidy.test.ts', 'test/machines/frame/*.property.test.ts'];
+  const tests = ['test/architecture/tidy.test.ts', 'test/machines/runtime/*.property.test.ts'];
   t.is(house.run('ava/entrypoints/cli.mjs', ...tests), undefined);
 });
 
@@ -83,7 +83,7 @@ test('the simulator draws it in its transactions, and the model judges it', asyn
 
 type Log = InstanceType<typeof OnLog.LogOn>;
 const openLog = async (): Promise<Log> => {
-  const { LogOn } = await house.load<typeof OnLog>('test/machines/frame/log-on.js');
+  const { LogOn } = await house.load<typeof OnLog>('test/machines/runtime/log-on.js');
   const log = new LogOn();
   log.open();
   log.run({ type: 'raiseLevel', level: log.state.limits.knownLevel });

@@ -27,7 +27,7 @@ export function filesOfPage(): ReadonlyMap<string, string> {
 /** All tests would take three times as long. */
 const compiledThere = {
   extends: './tsconfig.json',
-  include: ['src', 'test/house', 'test/machines/frame'],
+  include: ['src', 'test/architecture', 'test/machines/runtime'],
 };
 
 /** A copy of the program and its tests into which the machine of the page has been put. */

@@ -1,10 +1,10 @@
 import { flightCases } from '../../client/flight-cases.ts';
-import { jobClaimsCases } from '../../client/job-claims-cases.ts';
+import { jobClaimsCases } from '../../client/jobs/claims-cases.ts';
 import { keySelectorCases } from '../../client/key-selector-cases.ts';
-import { watchMultiplexerCases } from '../../client/watch-multiplexer-cases.ts';
+import { watchMultiplexerCases } from '../../client/watch/watch-multiplexer-cases.ts';
 import { brokenCase } from '../../fixtures/cases.ts';
 import { checkGateway } from '../../gateway/gateway-checks.ts';
-import { workerSafetyCases } from '../../jobs/worker-safety-cases.ts';
+import { workerSafetyCases } from '../../sdk/jobs/worker-safety-cases.ts';
 import { isolationCases } from '../../server/isolation-cases.ts';
 import { storedDataCases } from '../../server/stored-data-cases.ts';
 import { validationCases } from '../../server/validation-cases.ts';

@@ -1,15 +1,15 @@
-import { agentCases } from '../../agent/agent-cases.ts';
 import { brokenCase } from '../../fixtures/cases.ts';
-import { admissionCases } from '../../host/admission-cases.ts';
+import { admissionCases } from '../../host/core/admission-cases.ts';
+import { upgradingCases } from '../../host/core/upgrading-cases.ts';
 import { expiryCases } from '../../host/expiry-cases.ts';
-import { jobDispatcherCases } from '../../host/job-dispatcher-cases.ts';
+import { jobDispatcherCases } from '../../host/jobs/dispatcher-cases.ts';
+import { schedulerCases } from '../../host/jobs/scheduler-cases.ts';
 import { leaseCheckpointCases } from '../../host/lease-checkpoint-cases.ts';
-import { leaseKeeperCases } from '../../host/lease-keeper-cases.ts';
 import { leaseReadCases } from '../../host/lease-read-cases.ts';
+import { leaseKeeperCases } from '../../host/leases/lease-manager-cases.ts';
 import { levelCases } from '../../host/level-cases.ts';
 import { quotaManagerCases } from '../../host/quota-manager-cases.ts';
-import { schedulerCases } from '../../host/scheduler-cases.ts';
-import { upgradingCases } from '../../host/upgrading-cases.ts';
+import { agentCases } from '../../orchestrator/agent/agent-cases.ts';
 import type { Checker } from '../checkers.ts';
 
 /** What a server does beside the core. */

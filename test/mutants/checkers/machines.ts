@@ -1,11 +1,6 @@
 import { brokenCase } from '../../fixtures/cases.ts';
 import { checkCounts } from '../../machines/count-check.ts';
 import { checkForgetting } from '../../machines/forgetting.ts';
-import { checkFrame } from '../../machines/frame/frame-check.ts';
-import { checkLogTime } from '../../machines/frame/log-time.ts';
-import { quotaCases } from '../../machines/frame/quota-cases.ts';
-import { checkUnreadable } from '../../machines/frame/unreadable-check.ts';
-import { checkUseTable } from '../../machines/frame/use-table-check.ts';
 import { jobsCases } from '../../machines/jobs/jobs-cases.ts';
 import { checkJobs } from '../../machines/jobs/jobs-check.ts';
 import { checkKeptPast } from '../../machines/kept-past.ts';
@@ -18,7 +13,12 @@ import {
 } from '../../machines/key-runs.ts';
 import { leaseCases } from '../../machines/lease-cases.ts';
 import { legacyCases } from '../../machines/legacy-cases.ts';
-import { unevenLoads, wrongOfLoads } from '../../machines/services/balance-check.ts';
+import { checkFrame } from '../../machines/runtime/frame-check.ts';
+import { checkUseTable } from '../../machines/runtime/idempotency-table-check.ts';
+import { checkLogTime } from '../../machines/runtime/log-time.ts';
+import { quotaCases } from '../../machines/runtime/quota-cases.ts';
+import { checkUnreadable } from '../../machines/runtime/unreadable-check.ts';
+import { unevenLoads, wrongOfLoads } from '../../machines/services/rebalance-check.ts';
 import { checkServices } from '../../machines/services/services-check.ts';
 import { updateCases } from '../../machines/services/update-cases.ts';
 import {

@@ -11,7 +11,7 @@ import {
 import { checkBackupDamage } from '../../storage/backup-damage.ts';
 import { checkBitFlips } from '../../storage/bit-flips.ts';
 import { tryAllCrashPoints } from '../../storage/crash-points.ts';
-import { dataDirectoryCases } from '../../storage/data-directory-cases.ts';
+import { dataDirectoryCases } from '../../storage/metadata/data-directory-cases.ts';
 import { checkMetadataCrashes, checkMetadataFlips } from '../../storage/metadata-crashes.ts';
 import { checkRunningLog } from '../../storage/running-log.ts';
 import { checkSnapshotCrashes } from '../../storage/snapshot-crashes.ts';

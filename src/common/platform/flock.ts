@@ -1,0 +1,57 @@
+import { closeSync, openSync } from 'node:fs';
+import { createRequire } from 'node:module';
+import { constants } from 'node:os';
+import { getSystemErrorName } from 'node:util';
+import type Koffi from 'koffi';
+import { StartupError } from '../errors/startup-error.ts';
+
+export type FileLock = { release(): void };
+
+/** LOCK_SH, LOCK_EX and LOCK_NB have the same values on Linux, macOS and the BSDs. */
+const operations = { shared: 1, exclusive: 2 } as const;
+const nonBlocking = 4;
+
+/** Returns 0, or the value of errno. */
+type Flock = (descriptor: number, operation: number) => number;
+let flock: Flock | undefined;
+
+/**
+ * Locks a file or directory with flock(2), or returns undefined if a conflicting lock is held.
+ * The lock belongs to the inode, so it holds across namespaces and bind mounts. The kernel releases
+ * it when the process ends. Child processes do not inherit it.
+ */
+export function tryLock(
+  path: string,
+  mode: keyof typeof operations,
+  openFlags = 'r',
+): FileLock | undefined {
+  flock ??= loadFlock();
+  let descriptor: number | undefined = openSync(path, openFlags);
+  const errno = flock(descriptor, operations[mode] | nonBlocking);
+  const release = (): void => {
+    if (descriptor !== undefined) closeSync(descriptor);
+    descriptor = undefined;
+  };
+  if (errno === 0) return { release };
+  release();
+  if (errno === constants.errno.EWOULDBLOCK) return undefined;
+  throw new StartupError(
+    `cannot lock ${path} (${getSystemErrorName(-errno)}); use a file system that supports flock`,
+  );
+}
+
+/** Node.js has no flock. Loaded on first use, so that clients never need the native module. */
+function loadFlock(): Flock {
+  try {
+    const koffi: typeof Koffi = createRequire(import.meta.url)('koffi');
+    const call = koffi.load(null).func('int flock(int fd, int operation)');
+    return (descriptor, operation) => (call(descriptor, operation) === 0 ? 0 : koffi.errno());
+  } catch (cause) {
+    throw new StartupError(
+      'cannot lock the data directory: the package koffi cannot provide flock on ' +
+        `${process.platform}-${process.arch}; use Linux or macOS, and install the dependencies ` +
+        'on this platform without --omit=optional',
+      { cause },
+    );
+  }
+}

@@ -1,0 +1,32 @@
+import { existsSync, mkdtempSync, rmSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import test from 'ava';
+import { makeDirectory } from '../../../src/cli/backup/create-data-directory.ts';
+import { StartupError } from '../../../src/common/errors/startup-error.ts';
+import type { LogIndex, Term } from '../../../src/common/types.ts';
+import { countMax } from '../../../src/common/types.ts';
+import { createReplicatedState } from '../../../src/machines/runtime/replicated-state.ts';
+
+test('a cluster that has been restored so often that its servers would refuse each other is not made', async t => {
+  const root = mkdtempSync(join(tmpdir(), 'gossip-raft-restored-'));
+  t.teardown(() => rmSync(root, { recursive: true }));
+  const make = (name: string, index: number) =>
+    makeDirectory(
+      join(root, name),
+      { clusterName: 'cluster', nodeId: 'n0' },
+      {
+        position: { term: 1 as Term, index: index as LogIndex },
+        state: createReplicatedState(),
+        async *batches() {},
+        origin: 'origin',
+      },
+    );
+  await make('often', countMax - 4e12);
+  t.true(existsSync(join(root, 'often')));
+  for (const index of [countMax - 2e12, countMax + 1e12]) {
+    const error = await t.throwsAsync(make('too-often', index), { instanceOf: StartupError });
+    t.regex(error?.message ?? '', /restored too often/);
+    t.false(existsSync(join(root, 'too-often')));
+  }
+});

@@ -1,0 +1,57 @@
+import { Metadata } from '@grpc/grpc-js';
+import test from 'ava';
+import { ServerConnection } from '../../../src/client/connection/server-connection.ts';
+import type { ClientToServerHandlers } from '../../../src/transport/generated/gossipraft/ClientToServer.ts';
+import { streamsMax } from '../../../src/transport/grpc/channel-options.ts';
+import { startGrpcServer } from '../../../src/transport/grpc/grpc-server.ts';
+import { ClientToServer } from '../../../src/transport/grpc/proto-definitions.ts';
+import { freePorts } from '../../fixtures/free-ports.ts';
+import { until } from '../../fixtures/until.ts';
+
+const host = '127.0.0.1';
+
+test('as many watches as a connection has room for keep nothing else waiting', async t => {
+  const [port = 0] = await freePorts(1);
+  let watches = 0;
+  const Watch: ClientToServerHandlers['Watch'] = call => {
+    watches += 1;
+    call.sendMetadata(new Metadata());
+  };
+  const DescribeServer: ClientToServerHandlers['DescribeServer'] = (_, answer) =>
+    answer(null, { refused: { detail: 'it works' } });
+  const service = { definition: ClientToServer.service, implementation: { Watch, DescribeServer } };
+  const server = await startGrpcServer({ host, port }, [service]);
+  t.teardown(() => server.close());
+  const cluster = { clusterName: 'test', clusterId: '' };
+  const connection = new ServerConnection({ id: 'n0', host, port }, () => cluster);
+  t.teardown(() => connection.close());
+  for (let count = 0; count < streamsMax + 1; count += 1) {
+    connection.watch('keys', Buffer.alloc(0), 0).on('error', () => undefined);
+  }
+  await until('all that have room are open', () => watches === streamsMax);
+  t.is((await connection.describe(10_000)).refused?.detail, 'it works');
+});
+
+test('work and backup streams beyond one connection are served and block no call', async t => {
+  const [port = 0] = await freePorts(1);
+  let streams = 0;
+  const accept = (): void => {
+    streams += 1;
+  };
+  const DescribeServer: ClientToServerHandlers['DescribeServer'] = (_, answer) =>
+    answer(null, { refused: { detail: 'it works' } });
+  const implementation = { Work: accept, Backup: accept, DescribeServer };
+  const server = await startGrpcServer({ host, port }, [
+    { definition: ClientToServer.service, implementation },
+  ]);
+  t.teardown(() => server.close());
+  const cluster = { clusterName: 'test', clusterId: '' };
+  const connection = new ServerConnection({ id: 'n0', host, port }, () => cluster);
+  t.teardown(() => connection.close());
+  for (let count = 0; count < streamsMax + 2; count += 2) {
+    connection.openWork().on('error', () => undefined);
+    connection.backup().on('error', () => undefined);
+  }
+  await until('all streams are open', () => streams === streamsMax + 2);
+  t.is((await connection.describe(10_000)).refused?.detail, 'it works');
+});

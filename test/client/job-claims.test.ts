@@ -1,5 +1,0 @@
-import test from 'ava';
-import { jobClaimsCases } from './job-claims-cases.ts';
-
-for (const { title, play } of jobClaimsCases)
-  test(title, t => t.notThrowsAsync(async () => play()));

@@ -1,0 +1,123 @@
+import assert from 'node:assert/strict';
+import { setImmediate as nextTurn } from 'node:timers/promises';
+import type { ClusterClient } from '../../../src/client/cluster-client.ts';
+import type { WorkListener, WorkWord } from '../../../src/client/connection/work-stream.ts';
+import { JobClaims } from '../../../src/client/jobs/claims.ts';
+import { decode } from '../../../src/common/codec/codec.ts';
+import { ClusterError } from '../../../src/common/errors/cluster-error.ts';
+import type { JobsState } from '../../../src/machines/jobs/state.ts';
+import { takerShape } from '../../../src/machines/jobs/worker-operations.ts';
+import { answerQuery, encodeAnswer } from '../../../src/machines/runtime/query.ts';
+import type { Transaction } from '../../../src/machines/runtime/transaction.ts';
+import type { Case } from '../../fixtures/cases.ts';
+import { addingJob } from '../../fixtures/commands.ts';
+import { LogOn } from '../../machines/runtime/log-on.ts';
+
+const wanted = { worker: 'w', queues: ['q'], max: 1, leaseMs: 30_000 };
+const patient = { waitMs: 60_000, signal: new AbortController().signal };
+
+/** The leader has handed a job to a waiting worker; its reply has not arrived yet. */
+function jobOnItsWay(refusals: ClusterError[] = []) {
+  const log = new LogOn();
+  log.open();
+  const sent: WorkWord[] = [];
+  let listener: WorkListener | undefined;
+  const claims = new JobClaims({
+    openWork: (opened: WorkListener) => {
+      listener = opened;
+      const close = (): void => {
+        listener = undefined;
+      };
+      return { send: (word: WorkWord) => sent.push(word), close };
+    },
+    transact: async (transaction: Transaction) => {
+      await nextTurn();
+      if (refusals.length > 0) throw refusals.shift();
+      return { result: log.transact(transaction) };
+    },
+  } as unknown as ClusterClient);
+  const claimed = claims.claim(wanted, patient);
+  listener?.opened();
+  const taker = decode(takerShape, sent[0]?.want as Uint8Array);
+  log.tick([addingJob('1'), { op: 'jobs.claim', takers: [taker] }]);
+  const view = { nowMs: 0, wallMs: 0, leaseRemainingMs: () => undefined };
+  const answer = answerQuery(log.state.states, 'jobs.claimed', { claim: taker.id }, view);
+  return {
+    ...{ log, claims, claimed },
+    job: () => (log.state.states['jobs'] as JobsState).table.get(answer.jobs[0]?.number ?? 0),
+    reconnect: () => listener?.opened(),
+    arrive: () => listener?.replied(taker.id, encodeAnswer('jobs.claimed', answer)),
+    passSeconds(seconds: number): void {
+      for (let second = 0; second < seconds; second += 1) {
+        log.wallMs += 1000;
+        log.tick();
+      }
+    },
+  };
+}
+
+export const jobClaimsCases: readonly Case[] = [
+  {
+    title: 'a job that arrives on the first stream costs no further entry',
+    play: async () => {
+      const { log, claimed, arrive } = jobOnItsWay();
+      const { appliedIndex } = log.state;
+      arrive();
+      assert.equal((await claimed).length, 1);
+      assert.equal(log.state.appliedIndex, appliedIndex);
+    },
+  },
+  {
+    title: 'a job that arrives after a cut comes with a whole lease',
+    play: async () => {
+      const { claimed, job, reconnect, arrive, passSeconds } = jobOnItsWay();
+      passSeconds(25);
+      reconnect();
+      arrive();
+      assert.equal((await claimed).length, 1);
+      passSeconds(29);
+      assert.notEqual(job()?.run.claim, undefined);
+    },
+  },
+  {
+    title: 'a job whose lease ends before it is renewed does not reach the worker',
+    play: async () => {
+      const { claimed, reconnect, arrive, passSeconds } = jobOnItsWay();
+      reconnect();
+      arrive();
+      passSeconds(31);
+      assert.deepEqual(await claimed, []);
+    },
+  },
+  {
+    title: 'a client server that stops gives back the jobs on their way to it, and takes no more',
+    play: async () => {
+      const { claims, claimed, job, arrive } = jobOnItsWay();
+      const drained = claims.drain(60_000);
+      await assert.rejects(claimed);
+      await assert.rejects(claims.claim(wanted, patient));
+      arrive();
+      await drained;
+      assert.deepEqual([job()?.state, job()?.run.attempt], ['ready', 0]);
+    },
+  },
+  {
+    title: 'it also gives back those whose leases it was just renewing',
+    play: async () => {
+      const { claims, claimed, job, reconnect, arrive } = jobOnItsWay();
+      reconnect();
+      arrive();
+      await Promise.all([claims.drain(60_000), assert.rejects(claimed)]);
+      assert.equal(job()?.state, 'ready');
+    },
+  },
+  {
+    title: 'a renewal waits for room in a client that is full',
+    play: async () => {
+      const { claimed, reconnect, arrive } = jobOnItsWay([new ClusterError('overloaded', 'full')]);
+      reconnect();
+      arrive();
+      assert.equal((await claimed).length, 1);
+    },
+  },
+];

@@ -1,0 +1,5 @@
+import test from 'ava';
+import { jobClaimsCases } from './claims-cases.ts';
+
+for (const { title, play } of jobClaimsCases)
+  test(title, t => t.notThrowsAsync(async () => play()));

@@ -1,0 +1,68 @@
+import test from 'ava';
+import type { ClusterClient } from '../../../src/client/cluster-client.ts';
+import { LockLine } from '../../../src/client/kv/lock-waiters.ts';
+import { ClusterError } from '../../../src/common/errors/cluster-error.ts';
+
+/** A cluster that gives the lock when it is told to, and whose watches can be ended. */
+function fakeCluster() {
+  let found: object | undefined;
+  let isDown = false;
+  const ends: ((error: ClusterError) => void)[] = [];
+  const begunAt: number[] = [];
+  const answers: Readonly<Record<string, () => object>> = {
+    'keys.lock': () => ({ found, waiters: [] }),
+    'keys.range': () => ({ revision: 90 }),
+    'leases.keepAlive': () => ({ leases: [{ lease: 7, ttlMs: 60_000 }] }),
+  };
+  const client = {
+    query: (name: string) => {
+      if (isDown) return Promise.reject(new ClusterError('noLeader', 'there is none'));
+      return Promise.resolve({ answer: answers[name]?.() });
+    },
+    watch: ({ after, onEnd }: { after: number; onEnd: (error: ClusterError) => void }) => {
+      begunAt.push(after);
+      ends.push(onEnd);
+      return { close: () => undefined };
+    },
+    transact: () => Promise.resolve({}),
+  };
+  return {
+    line: new LockLine(client as unknown as ClusterClient),
+    begunAt,
+    give: () => {
+      found = { name: 'l', holder: 'me', token: 9, lease: 7, revision: 80, waiting: 0 };
+    },
+    end: (error: ClusterError) => ends.at(-1)?.(error),
+    fail: (isFailing: boolean) => {
+      isDown = isFailing;
+    },
+  };
+}
+
+const place = {
+  ...{ lock: 'l', holder: 'me', ticket: 8, lease: 7, ttlMs: 60_000 },
+  ...{ isPrivate: true, revision: 5 },
+};
+const waiting = { waitMs: 20_000, signal: new AbortController().signal };
+const forgotten = new ClusterError('forgotten', 'no longer kept');
+
+test('who waits keeps its place though what its watch has missed is no longer kept', async t => {
+  const { line, begunAt, give, end, fail } = fakeCluster();
+  const turn = line.wait(place, waiting);
+  await new Promise(resolve => setImmediate(resolve));
+  // While nobody leads, and so nobody can be asked, it is given at last.
+  fail(true);
+  give();
+  end(forgotten);
+  setTimeout(() => fail(false), 300);
+  t.like(await turn, { type: 'held', token: 9 });
+  t.deepEqual(begunAt, [5, 90]);
+});
+
+test('who waits is told of what a watch cannot get over', async t => {
+  const { line, end } = fakeCluster();
+  const turn = line.wait(place, waiting);
+  await new Promise(resolve => setImmediate(resolve));
+  end(new ClusterError('refused', 'another cluster'));
+  await t.throwsAsync(turn, { message: /another cluster/ });
+});

@@ -1,0 +1,204 @@
+import assert from 'node:assert/strict';
+import fc from 'fast-check';
+import {
+  type MultiplexerLimits,
+  WatchMultiplexer,
+} from '../../../src/client/watch/watch-multiplexer.ts';
+import type { WatchStreamSpec } from '../../../src/client/watch/watch-stream.ts';
+import { type ByteString, endOfKey } from '../../../src/common/codec/byte-string.ts';
+import { ClusterError } from '../../../src/common/errors/cluster-error.ts';
+import { changesAfter, placeOf } from '../../../src/machines/runtime/query.ts';
+import type { Operation, WatchFilter } from '../../../src/machines/runtime/registry.ts';
+import type { Case } from '../../fixtures/cases.ts';
+import { until } from '../../fixtures/until.ts';
+import { LogOn } from '../../machines/runtime/log-on.ts';
+
+type Filter = WatchFilter<'keys'>;
+type Stream = { readonly spec: WatchStreamSpec<'keys'>; through: number | undefined };
+
+const bytes = (text: string) => text as ByteString;
+const view = { nowMs: 0, wallMs: 0, leaseRemainingMs: () => undefined };
+const everything = {
+  start: bytes(''),
+  end: bytes(''),
+  puts: true,
+  deletes: true,
+  withPrevious: false,
+};
+const put = (key: string): Operation => ({
+  ...{ op: 'keys.put', key: bytes(key), value: bytes('v'), type: 'text/plain' },
+  ...{ ttlMs: undefined, lease: undefined, wantsPrevious: false },
+});
+const remove = (key: string): Operation => ({
+  ...{ op: 'keys.delete', start: bytes(key), end: endOfKey(bytes(key)), wantsPrevious: false },
+});
+
+/** A multiplexer over the real state machine, with streams that advance only on request. */
+class Harness {
+  readonly streams = new Set<Stream>();
+  readonly multiplexer: WatchMultiplexer;
+  readonly #log = new LogOn();
+
+  constructor(limits: Partial<MultiplexerLimits> = {}) {
+    this.#log.open();
+    this.multiplexer = new WatchMultiplexer(
+      spec => {
+        const stream = { spec, through: spec.after } as Stream;
+        this.streams.add(stream);
+        return {
+          close: () => this.streams.delete(stream),
+          pause: assert.fail,
+          resume: assert.fail,
+        };
+      },
+      { dedicatedMax: 0, catchUpsMax: 1, bufferMaxBytes: 1500, ...limits },
+    );
+  }
+
+  get revision(): number {
+    return placeOf(this.#log.state.states, 'keys');
+  }
+
+  write(...success: Operation[]): void {
+    this.#log.transact({ compare: [], success, failure: [] });
+  }
+
+  read(filter: Filter, place: number, maxBytes = 1e9) {
+    return changesAfter(this.#log.state.states, 'keys', { place, maxBytes }, filter, view);
+  }
+
+  watch(filter: Filter, after: number, onChanges?: () => void) {
+    const received: unknown[] = [];
+    const errors: string[] = [];
+    const control = this.multiplexer.open({
+      ...{ machine: 'keys' as const, filter, after },
+      onChanges: changes => {
+        received.push(...changes);
+        onChanges?.();
+      },
+      onEnd: ({ code }) => errors.push(code),
+    });
+    return { ...control, received, errors, expected: () => this.read(filter, after).changes };
+  }
+
+  advance(stream: Stream | undefined, maxBytes?: number): void {
+    if (stream === undefined) return;
+    const { spec } = stream;
+    const { changes, through } = this.read(spec.filter, stream.through ?? this.revision, maxBytes);
+    stream.through = through;
+    spec.onChanges(changes, through);
+  }
+
+  async drain(): Promise<void> {
+    await Promise.resolve();
+    for (const stream of this.streams) this.advance(stream);
+  }
+
+  endSharedStream(code: 'forgotten' | 'refused'): void {
+    const shared = [...this.streams].find(({ spec }) => spec.after === undefined);
+    // A stream that starts at the current revision cannot begin with compacted history.
+    if (code === 'forgotten' && shared?.through === undefined) return;
+    shared?.spec.onEnd(new ClusterError(code, 'injected'));
+  }
+}
+
+const keys = ['a', 'a\0', 'ab', 'ac', 'a\xff', 'b', '\xff'];
+const key = fc.constantFrom(...keys);
+const bound = fc.constantFrom('', ...keys).map(bytes);
+const flag = fc.boolean();
+const step = fc.record({
+  action: fc.constantFrom(
+    ...([
+      'write',
+      'write',
+      'advance',
+      'advance',
+      'advance',
+      'watch',
+      'pause',
+      'resume',
+      'fail',
+    ] as const),
+  ),
+  pick: fc.nat(20),
+  operations: fc.array(fc.oneof(key.map(put), key.map(remove)), { minLength: 1, maxLength: 4 }),
+  filter: fc.record({ start: bound, end: bound, puts: flag, deletes: flag, withPrevious: flag }),
+});
+
+const matchesServerFiltering = fc.asyncProperty(fc.array(step, { minLength: 60 }), async steps => {
+  const harness = new Harness();
+  const watches: ReturnType<Harness['watch']>[] = [];
+  try {
+    for (const { action, pick, operations, filter } of steps) {
+      const actions = {
+        write: () => harness.write(...operations),
+        advance: () => harness.advance([...harness.streams][pick % harness.streams.size], pick + 1),
+        watch: () => watches.push(harness.watch(filter, pick % (harness.revision + 2))),
+        pause: () => watches[pick % watches.length]?.pause(),
+        resume: () => watches[pick % watches.length]?.resume(),
+        fail: () => pick < 5 && harness.endSharedStream('forgotten'),
+      };
+      actions[action]();
+      await Promise.resolve();
+      assert(harness.streams.size <= 4, 'two groups have one feed and one catch-up each');
+    }
+    for (const watch of watches) watch.resume();
+    await harness.drain();
+    for (const { received, expected } of watches) assert.deepEqual(received, expected());
+  } finally {
+    harness.multiplexer.close();
+  }
+  assert.equal(harness.streams.size, 0);
+});
+
+export const watchMultiplexerCases: readonly Case[] = [
+  {
+    title: 'shared watches receive exactly the changes that a stream of their own would',
+    async play() {
+      const options = { seed: 1, numRuns: 100, endOnFailure: true };
+      const result = await fc.check(matchesServerFiltering, options);
+      assert(!result.failed, `seed 1, path ${result.counterexamplePath}: ${result.errorInstance}`);
+    },
+  },
+  {
+    title: 'a watch paused by the callback of another watch misses nothing',
+    async play() {
+      const harness = new Harness();
+      harness.watch(everything, 0, () => second.pause());
+      const second = harness.watch(everything, 0);
+      await harness.drain();
+      harness.write(put('a'));
+      await harness.drain();
+      assert.equal(second.received.length, 0);
+      second.resume();
+      await harness.drain();
+      assert.equal(second.received.length, 1);
+    },
+  },
+  {
+    title: 'a watch beyond the limit ends with overloaded, and an ended watch frees its slot',
+    async play() {
+      const harness = new Harness({ watchesMax: 1 });
+      const first = harness.watch(everything, 0);
+      const second = harness.watch(everything, 0);
+      assert.equal(await until('the rejection', () => second.errors[0]), 'overloaded');
+      harness.endSharedStream('refused');
+      first.resume();
+      assert.deepEqual([first.errors, harness.streams.size], [['refused'], 0]);
+      harness.watch(everything, 0);
+      assert.equal(harness.streams.size, 1);
+    },
+  },
+  {
+    title: 'a watch that cannot start its replay ends with overloaded',
+    async play() {
+      const harness = new Harness({ catchUpStallMs: 1 });
+      harness.write(put('a'));
+      const first = harness.watch(everything, 0);
+      const second = harness.watch(everything, 0);
+      harness.advance([...harness.streams][0]);
+      assert.equal(await until('the rejection', () => second.errors[0]), 'overloaded');
+      assert.deepEqual(first.errors, []);
+    },
+  },
+];

@@ -1,0 +1,50 @@
+import test from 'ava';
+import { type Command, decodeCommand } from '../../../src/machines/runtime/command.ts';
+import { encodeResult } from '../../../src/machines/runtime/result.ts';
+import { append, only } from '../../fixtures/commands.ts';
+import { clientOfFakes } from '../../fixtures/fake-servers.ts';
+import { until } from '../../fixtures/until.ts';
+import { flightCases } from '../flight-cases.ts';
+
+type Transact = Extract<Command, { type: 'transact' }>;
+
+test('a refused message comes again behind its successor; nothing of it is forgotten', async t => {
+  const seen: Transact[] = [];
+  let acks: { write(reply: object): void } | undefined;
+  const result = encodeResult({ type: 'done', succeeded: true, answers: [] });
+  const client = await clientOfFakes(t, [
+    {
+      AckEntries: call => {
+        acks = call;
+        call.write({ acks: [] });
+      },
+      PutEntries: call => {
+        call.on('data', ({ requestId, commands }: { requestId: number; commands: Buffer[] }) => {
+          seen.push(...commands.map(command => decodeCommand(command) as Transact));
+          // Only when the next one is on its way.
+          if (requestId === 2) {
+            call.write({ requestId: 1, refused: { reason: 'REFUSAL_OVERLOADED' } });
+          }
+          if (requestId === 3) acks?.write({ acks: [{ sequence: 2, result }] });
+        });
+      },
+    },
+  ]);
+  const put = (name: string): void => {
+    client.transact(only(append(name, 1, '[{}]')), { timeoutMs: 30_000 }).catch(() => undefined);
+  };
+  put('a');
+  await until('the first', () => seen.length === 1);
+  put('b');
+  await until('the second, and the first again', () => seen.length === 3);
+  put('c');
+  put('d');
+  await until('what came then', () => seen.length === 4);
+  t.deepEqual(
+    seen.map(({ items }) => items.map(({ sequence }) => sequence)),
+    [[1], [2], [1], [3, 4]],
+  );
+  t.true(seen.every(({ ackedBelow }) => ackedBelow === 1));
+});
+
+for (const { title, play } of flightCases) test(title, t => t.notThrowsAsync(async () => play()));

@@ -1,0 +1,151 @@
+import assert from 'node:assert/strict';
+import { isUtf8 } from 'node:buffer';
+import test from 'ava';
+import fc from 'fast-check';
+import { MalformedBytes } from '../../../src/common/codec/byte-reader.ts';
+import { scanJson } from '../../../src/common/codec/scan-json.ts';
+import { splitJsonArray } from '../../../src/common/codec/split-json-array.ts';
+import { readStoredBatch } from '../../../src/common/codec/stored-json.ts';
+import type { Entry } from '../../../src/consensus/state/types.ts';
+import { decodeCommand, encodeCommand } from '../../../src/machines/runtime/command.ts';
+import { oldCommandText } from '../../../src/machines/runtime/legacy/old-text.ts';
+import { stateLimits } from '../../../src/machines/runtime/replicated-state.ts';
+import { decodeResult, encodeResult } from '../../../src/machines/runtime/result.ts';
+import { readTransactions } from '../../../src/server/rpc/validate-commands.ts';
+import { Random } from '../../../src/simulation/core/random.ts';
+import { decodeRecord, encodeEntry, recordBytes } from '../../../src/storage/log/record.ts';
+import { readFact, writeFact } from '../../../src/transport/wire/fact.ts';
+import { MalformedMessage } from '../../../src/transport/wire/validate.ts';
+import { fact } from '../../consensus/fixtures.ts';
+import { addingJob, putKey } from '../../fixtures/commands.ts';
+import { oldLogs } from '../../fixtures/old-logs.ts';
+import { anyCommand, anyResult } from '../../machines/runtime/any-values.ts';
+import { acquire, append, LogOn, recordsOf, restored } from '../../machines/runtime/log-on.ts';
+import { forEachSeed, mutateBytes } from './mutate-bytes.ts';
+
+function fuzz(
+  title: string,
+  runs: number,
+  corpus: readonly Uint8Array[],
+  check: (bytes: Buffer, index: number) => void,
+): void {
+  test(title, t => {
+    t.notThrows(() =>
+      forEachSeed(runs, seed => {
+        const index = seed % corpus.length;
+        check(mutateBytes(corpus[index] ?? assert.fail('empty corpus'), new Random(seed)), index);
+      }),
+    );
+  });
+}
+
+/** The decoded value, or undefined if the decoder throws its documented error. */
+function attempt<Value>(decode: () => Value, expected: new () => Error): Value | undefined {
+  try {
+    return decode();
+  } catch (error) {
+    if (error instanceof expected) return undefined;
+    throw error;
+  }
+}
+
+const parse = (bytes: Uint8Array): unknown =>
+  isUtf8(bytes) ? attempt(() => JSON.parse(Buffer.from(bytes).toString()), SyntaxError) : undefined;
+const documents = [
+  ...fc
+    .sample(fc.array(fc.jsonValue({ maxDepth: 2 }), { maxLength: 3 }), { seed: 1, numRuns: 12 })
+    .map(value => JSON.stringify(value)),
+  '["ü€😀\u0800\ud7ff\u{10ffff}"]',
+  ' [ {"a" : [ ]} , { } ]\n',
+  '[-0.5e+10,0,1E2,true,false,null]',
+  '{"a":"\\u00e9\\n\\\\","b":{}}',
+  `["${'x\\"'.repeat(15)}",{}]`,
+  '10',
+].map(text => Buffer.from(text));
+
+fuzz('the JSON scanner and splitter agree with JSON.parse', 10_000, documents, bytes => {
+  const value = parse(bytes);
+  const scan = scanJson(bytes);
+  assert.equal(scan.isValid, value !== undefined);
+  if (!scan.isValid) return;
+  assert.equal(scan.isArray, Array.isArray(value));
+  if (!Array.isArray(value)) return;
+  assert.equal(scan.elementCount, value.length);
+  assert.equal(
+    scan.firstNonObject ?? -1,
+    value.findIndex(one => !JSON.stringify(one).startsWith('{')),
+  );
+  assert.deepEqual(splitJsonArray(bytes).map(parse), value);
+});
+
+test('the JSON scanner handles nesting deeper than the call stack', t => {
+  const depth = 100_000;
+  t.like(scanJson(Buffer.from('['.repeat(depth) + ']'.repeat(depth))), { isValid: true, depth });
+});
+
+function unwrap(element: Uint8Array): Uint8Array {
+  const value = parse(element) as { malformed?: string; malformed_base64?: string } | null;
+  assert.notEqual(value, undefined);
+  if (value?.malformed !== undefined) return Buffer.from(value.malformed);
+  return value?.malformed_base64 ? Buffer.from(value.malformed_base64, 'base64') : element;
+}
+
+fuzz('a stored batch reads as JSON with the same count and content', 4000, documents, bytes => {
+  const elements = readStoredBatch(bytes);
+  assert.equal(elements.length, splitJsonArray(bytes).length);
+  // No release admitted a batch without elements.
+  if (elements.length === 0) return;
+  const content = (data: Buffer): string => data.toString('latin1').replace(/[[\], \t\r\n]/g, '');
+  assert.equal(content(Buffer.concat(elements.map(unwrap))), content(bytes));
+});
+
+const commands = Array.from({ length: 24 }, (_, seed) => encodeCommand(anyCommand(seed)));
+fuzz('a mutated command is rejected or re-encodes to the same bytes', 1500, commands, bytes => {
+  const command = attempt(() => decodeCommand(bytes), MalformedBytes);
+  if (command !== undefined) assert.deepEqual(encodeCommand(command), bytes);
+  const admitted = attempt(() => readTransactions([bytes]), MalformedMessage);
+  if (admitted !== undefined) assert.deepEqual(admitted, [command]);
+});
+
+const results = Array.from({ length: 24 }, (_, seed) => encodeResult(anyResult(seed)));
+fuzz('a mutated result is rejected or re-encodes to the same bytes', 1500, results, bytes => {
+  const result = attempt(() => decodeResult(bytes), MalformedBytes);
+  if (result !== undefined) assert.deepEqual(encodeResult(result), bytes);
+});
+
+const oldCommands = oldLogs()[0]?.entries.map(({ payload }) => payload) ?? [];
+fuzz('a mutated command of release 0.1.0 still has a text form', 1500, oldCommands, bytes => {
+  assert.notEqual(oldCommandText(bytes), '');
+});
+
+fuzz('a mutated gossip fact is rejected or round-trips', 3000, [writeFact(fact('n0'))], bytes => {
+  const read = attempt(() => readFact(bytes), MalformedMessage);
+  if (read !== undefined) assert.equal(readFact(writeFact({ ...read })).owner, read.owner);
+});
+
+const entry = {
+  index: 7,
+  term: 2,
+  wallMs: 5,
+  kind: 'command',
+  payload: documents[0],
+} as unknown as Entry;
+const record = Buffer.alloc(recordBytes(entry));
+encodeEntry(record, 0, entry, { previousCrc: 1, durableBefore: 6 });
+fuzz('a mutated log record is rejected or unchanged', 3000, [record], bytes => {
+  const read = decodeRecord(bytes, 0);
+  if (read !== undefined) assert.deepEqual(read, decodeRecord(record, 0));
+});
+
+const log = new LogOn();
+log.open();
+log.run({ type: 'raiseLevel', level: stateLimits.knownLevel });
+log.do(putKey('a', '1'), putKey('b', '2', 1000), acquire('lock', 'me'), append('batch'));
+log.transact(
+  { success: [addingJob('1'), addingJob('2'), putKey('a', '3')] },
+  { key: 'k', fingerprint: '' },
+);
+const records = recordsOf(log.state);
+fuzz('a mutated snapshot record loads or throws MalformedBytes', 1000, records, (bytes, index) => {
+  attempt(() => restored(records.with(index, bytes), log.state), MalformedBytes);
+});

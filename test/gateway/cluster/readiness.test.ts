@@ -1,0 +1,21 @@
+import test from 'ava';
+import { assertReady } from '../../../src/gateway/cluster/readiness.ts';
+import { viewOf } from '../../client/cluster/health-cases.ts';
+
+const view = viewOf({
+  n0: {},
+  n1: {},
+  n2: { own: { role: 'fresh' } },
+  n3: { member: { isVoter: false, directoryId: undefined } },
+  n4: { member: { isVoter: false } },
+});
+
+test('a standalone gateway, a voter and a learner are ready', t => {
+  for (const server of [undefined, 'n1', 'n4']) t.notThrows(() => assertReady(view, server));
+});
+
+test('a wiped, an awaited and an unknown server are not ready', t => {
+  for (const server of ['n2', 'n3', 'n9']) {
+    t.throws(() => assertReady(view, server), { code: 'notMember', message: new RegExp(server) });
+  }
+});

@@ -1,0 +1,131 @@
+import { once } from 'node:events';
+import { createServer, request as send } from 'node:http';
+import type { AddressInfo } from 'node:net';
+import { text } from 'node:stream/consumers';
+import { gzipSync } from 'node:zlib';
+import test, { type ExecutionContext } from 'ava';
+import { createApp, createKoaApp, routes } from '../../../src/gateway/app.ts';
+import { finderOf } from '../../../src/gateway/http/fast-path.ts';
+import { bodyMaxBytes, JobsApp } from '../jobs-app.ts';
+
+/* The quick door and Koa answer alike, whatever comes. */
+
+type Headers = Readonly<Record<string, string>>;
+type Case = readonly [method: string, path: string, headers?: Headers, body?: string | Buffer];
+
+const json = { 'content-type': 'application/json' };
+const own = { 'x-gossip-raft': '1' };
+const object = '[{"hello":"world"}]';
+const job = '{"queue":"mail","type":"welcome","payload":1}';
+const key = '/v1/kv/a';
+
+const cases: readonly Case[] = [
+  ['POST', '/put_all', json, object],
+  ['POST', '/put_all', json, '[{"a":1},]'],
+  ['POST', '/put_all', json, '[{"a":1}'],
+  ['POST', '/put_all', json, ''],
+  ['POST', '/put_all', json, '[]'],
+  ['POST', '/put_all', json, '[null]'],
+  ['POST', '/put_all', json, Buffer.from([0x5b, 0xff, 0x5d])],
+  ['POST', '/put_all', json, 'x'.repeat(bodyMaxBytes + 1)],
+  ['POST', '/put_all', own, object],
+  ['POST', '/put_all', { 'content-type': 'text/plain' }, object],
+  ['POST', '/put_all', { ...json, 'content-encoding': 'gzip' }, gzipSync(object)],
+  ['POST', '/put_all', { ...json, 'content-encoding': 'gzip' }, object],
+  ['POST', '/put_all', { ...json, 'content-encoding': 'br' }, object],
+  ['POST', '/put_all', { ...json, 'idempotency-key': 'one' }, object],
+  ['POST', '/put_all', { ...json, 'idempotency-key': 'one' }, object],
+  ['POST', '/put_all', { ...json, 'idempotency-key': 'one' }, '[{"another":1}]'],
+  ['POST', '/put_all', { ...json, 'if-match': '1' }, object],
+  ['POST', '/put_all', { ...json, 'x-deadline-ms': 'soon' }, object],
+  ['POST', '/put_all', { ...json, host: 'evil.example' }, object],
+  ['POST', '/put_all', { ...json, origin: 'http://evil.example' }, object],
+  ['POST', '/put_all?fast=1', json, object],
+  ['POST', '/put_all/', json, object],
+  ['GET', '/put_all'],
+  ['POST', '/put_key', json, '{"hello":"world"}'],
+  ['POST', '/put_key', json, object],
+  ['GET', key],
+  ['PUT', key, own, 'one'],
+  ['PUT', key, { 'content-type': 'text/html' }, '<p>two'],
+  ['PUT', `${key}?prev=true&ttl=60`, own, 'three'],
+  ['PUT', `${key}?ttl=60&ttl=61`, own, 'three'],
+  ['PUT', `${key}?ttl=never`, own, 'three'],
+  ['PUT', key, { ...own, 'if-match': '1' }, 'four'],
+  ['PUT', key, { ...own, 'if-none-match': '*' }, 'four'],
+  ['PUT', key, { ...own, 'x-lock': 'a' }, 'four'],
+  ['PUT', `${key}/b%20c%2Fd`, own, ''],
+  ['PUT', '/v1/kv/%ff', own, ''],
+  ['PUT', '/v1/kv/', own, ''],
+  ['GET', key],
+  ['GET', `${key}?consistency=quorum`],
+  ['GET', `${key}?consistency=whatever`],
+  ['GET', `${key}?revision=1`],
+  ['GET', key, { 'if-none-match': '"5"' }],
+  ['GET', key, { 'if-none-match': '*' }],
+  ['GET', `${key}/b%20c%2Fd`],
+  ['GET', '/v1/kv/nobody'],
+  ['GET', key, { 'content-length': '1' }, 'x'],
+  ['HEAD', key],
+  ['GET', key, { 'sec-fetch-site': 'cross-site' }],
+  ['POST', `${key}/incr`, own],
+  ['DELETE', key, own],
+  ['PATCH', key, own],
+  ['POST', '/v1/txn', json, '{"then":[{"op":"put","key":"a","value":"1"},{"op":"get","key":"a"}]}'],
+  ['POST', '/v1/txn', json, '{"then":[{"op":"guard","lock":"a","token":1}]}'],
+  ['POST', '/v1/txn', json, '{"than":[]}'],
+  ['POST', '/v1/jobs', json, job],
+  ['POST', '/v1/jobs', json, `[${job},${job}]`],
+  ['POST', '/v1/jobs', json, '{"queue":""}'],
+  ['POST', '/v1/jobs', own, job],
+  ['POST', '/v1/jobs/nowhere', json, job],
+];
+
+/** Names that are new with each request. */
+const uuid = /[0-9a-f]{8}-[0-9a-f-]{27}/g;
+
+async function answersOf(t: ExecutionContext, create: typeof createApp): Promise<string[]> {
+  const server = createServer(new JobsApp(create).listener).listen(0, '127.0.0.1');
+  t.teardown(() => server.close());
+  await once(server, 'listening');
+  const { port } = server.address() as AddressInfo;
+  const answers: string[] = [];
+  for (const [method, path, headers = {}, body] of cases) {
+    const sent = send({ host: '127.0.0.1', port, method, path, headers: { ...headers } });
+    sent.end(body);
+    const [answer] = await once(sent, 'response');
+    const { date: _, ...told } = answer.headers;
+    const content = await text(answer);
+    const whole = JSON.stringify([answer.statusCode, Object.entries(told).sort(), content]);
+    answers.push(whole.replaceAll(uuid, 'ID').replaceAll(String(port), 'PORT'));
+  }
+  return answers;
+}
+
+test('both doors give the same answers', async t => {
+  const [quick, koa] = [await answersOf(t, createApp), await answersOf(t, createKoaApp)];
+  for (const [place, [method, path]] of cases.entries()) {
+    t.is(quick[place], koa[place], `${method} ${path}`);
+  }
+});
+
+test('what is quick is found by its path; what could be read in two ways is left to Koa', t => {
+  const find = finderOf(routes);
+  const found = (method: string, url: string) => {
+    const { route, captures } = find({ method, url }) ?? {};
+    return route && [route.path, ...(captures ?? [])];
+  };
+  t.deepEqual(found('POST', '/put_all'), ['/put_all']);
+  t.deepEqual(found('GET', '/v1/kv/a/b?revision=1'), ['/v1/kv/*key', 'a/b']);
+  for (const url of ['/v1/kv/', '/v1/kv', '/v1/kv/a#b', 'http://127.0.0.1/v1/kv/a', '/v1/jobs']) {
+    t.is(found('GET', url), undefined, url);
+  }
+});
+
+test('an address with its host asks for its path, at both doors', async t => {
+  const app = new JobsApp();
+  const put = { method: 'PUT', path: 'http://127.0.0.1:8000/v1/kv/a\\b', body: '1' };
+  t.is((await app.ask(put)).status, 201);
+  t.is((await app.get('/v1/kv/a%5Cb')).status, 200);
+  t.is((await app.get('HTTP://127.0.0.1/v1/kv?prefix=a')).status, 200);
+});

@@ -1,0 +1,24 @@
+import test from 'ava';
+import type { ClusterView } from '../../../../src/client/cluster/cluster-view.ts';
+import { GatewayMetrics } from '../../../../src/gateway/http/metrics/metrics.ts';
+import { openTurnstile } from '../../jobs-app.ts';
+
+const members = (...ids: readonly string[]): ClusterView =>
+  ({
+    ...{ health: 'GREEN', survives: 1, term: 1, leader: ids[0], queues: [], staleJobTokens: 0 },
+    members: ids.map(id => ({ id, reachable: true, leaseRemainingMs: 0, figures: [] })),
+  }) as unknown as ClusterView;
+
+test('what was said of a server is not said any more when it is no member', async t => {
+  const metrics = new GatewayMetrics({
+    client: { pendingBytes: 0, sent: { commands: 0, messages: 0 } },
+    ...{ watches: { upstreamCount: 0 }, line: { waiterCount: 0 }, claims: { waitingCount: 0 } },
+    turnstile: openTurnstile,
+  } as never);
+  metrics.observeCluster(members('n0', 'n1'));
+  t.regex(await metrics.text(), /^gossip_raft_server_leads\{server="n0"\} 1$/m);
+  metrics.observeCluster(members('n3', 'n1'));
+  const text = await metrics.text();
+  t.false(text.includes('server="n0"'));
+  t.regex(text, /^gossip_raft_server_leads\{server="n3"\} 1$/m);
+});

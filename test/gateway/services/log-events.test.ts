@@ -1,0 +1,20 @@
+import { once } from 'node:events';
+import { PassThrough, Readable } from 'node:stream';
+import { text } from 'node:stream/consumers';
+import test from 'ava';
+import { toLogEvents } from '../../../src/gateway/services/log-events.ts';
+import { until } from '../../fixtures/until.ts';
+
+test('each log line becomes one event, however it is chunked', async t => {
+  const chunks = [...Buffer.from('é\r1\n\n')].map(byte => Buffer.of(byte));
+  const events = await text(toLogEvents(Readable.from(chunks, { objectMode: false })));
+  t.is(events, 'event:log\ndata:{"line":"é\\r1"}\n\nevent:log\ndata:{"line":""}\n\n');
+});
+
+test('an idle log sends keep-alive comments until the reader closes it', async t => {
+  const source = new PassThrough();
+  const events = toLogEvents(source, 1);
+  t.is(String(await once(events, 'data')), ':\n\n');
+  events.destroy();
+  await until('the source is closed', () => source.destroyed);
+});

@@ -1,0 +1,101 @@
+import assert from 'node:assert/strict';
+import { view } from '../../../src/consensus/index.ts';
+import type { MonotonicMs } from '../../../src/consensus/state/types.ts';
+import { idempotencyFigures, notAdmitted } from '../../../src/host/core/admission.ts';
+import type { HostContext } from '../../../src/host/core/host-context.ts';
+import { jobs } from '../../../src/machines/jobs/machine.ts';
+import { type Command, encodeCommand } from '../../../src/machines/runtime/command.ts';
+import { bytesPerUse } from '../../../src/machines/runtime/idempotency-table.ts';
+import {
+  applyEntry,
+  createReplicatedState,
+  stateLimits,
+} from '../../../src/machines/runtime/replicated-state.ts';
+import { happen, makeLeader, ofType, replica } from '../../consensus/fixtures.ts';
+import type { Case } from '../../fixtures/cases.ts';
+
+const minute = 60_000;
+/** With the answer of a transaction that does nothing. */
+const useBytes = bytesPerUse + 3;
+type Transact = Extract<Command, { type: 'transact' }>;
+
+const transaction = { compare: [], success: [], failure: [] };
+const put = (sequence: number, key: string | undefined, session: number): Transact => {
+  const idempotency = key === undefined ? undefined : { key, fingerprint: key };
+  const items = [{ sequence, idempotency, transaction }];
+  return { type: 'transact', session, ackedBelow: sequence, items };
+};
+
+export const admissionCases: readonly Case[] = [
+  {
+    title: 'a leader without room turns away new keys alone, and only as long as it must',
+    play: () => {
+      const server = replica();
+      const limits = { promisedMs: minute, lifetimeMs: 10 * minute, maxBytes: 2 * useBytes };
+      const state = createReplicatedState({ ...stateLimits, idempotency: limits });
+      let nowMs = 1000;
+      const host = { view: () => view(server), now: () => nowMs as MonotonicMs };
+      const context = { host, applyLoop: { state } } as unknown as HostContext;
+      makeLeader(server, nowMs);
+      const run = (command: Command): void => {
+        const proposals = [{ id: 1, payload: encodeCommand(command) }];
+        const effects = happen(server, nowMs, {
+          type: 'propose',
+          proposals,
+          wallMs: 1e12 as never,
+        });
+        for (const { entries } of ofType(effects, 'append')) {
+          for (const entry of entries) applyEntry(state, entry);
+        }
+      };
+      run({ type: 'openSession', nonce: 'n' });
+      const session = state.appliedIndex;
+      run(put(1, 'a', session));
+      const asked = ['a', 'new', undefined, 'newer'].map(name => put(9, name, session));
+      const refused = () => notAdmitted(context, asked)?.places;
+      assert.equal(refused(), undefined);
+      run(put(2, 'b', session));
+      assert.deepEqual(refused(), [1, 3]);
+      assert.deepEqual(idempotencyFigures(context), {
+        idempotencyKeys: 2,
+        idempotencyBytes: 2 * useBytes,
+        idempotencyWindowMs: 10 * minute,
+      });
+      // Log time goes on although nobody writes.
+      nowMs += minute - 1;
+      assert.deepEqual(refused(), [1, 3]);
+      nowMs += 1;
+      assert.equal(refused(), undefined);
+      run(put(3, 'c', session));
+      assert.equal(idempotencyFigures(context).idempotencyWindowMs, minute);
+    },
+  },
+  {
+    title:
+      'newer commands wait while their level is raised, and are refused while a member is too old',
+    play: () => {
+      const state = createReplicatedState();
+      let old: readonly string[] = ['n2'];
+      const host = {
+        now: () => 0,
+        view: () => ({ role: 'leader', membersBelow: () => old, stamp: () => undefined }),
+      };
+      const context = { host, applyLoop: { state } } as unknown as HostContext;
+      const release = { type: 'release', id: 'j-1', token: 1 } as const;
+      const success = [{ op: 'jobs.settle', words: [release] } as const];
+      const items = [
+        { sequence: 1, idempotency: undefined, transaction: { ...transaction, success } },
+      ];
+      const command: Transact = { type: 'transact', session: 1, ackedBelow: 1, items };
+      assert.equal(notAdmitted(context, [command])?.reason, 'level');
+      assert.match(
+        notAdmitted(context, [command])?.detail ?? '',
+        /not known to all members.*: n2$/,
+      );
+      old = [];
+      assert.equal(notAdmitted(context, [command])?.reason, 'raising');
+      state.level = jobs.since;
+      assert.equal(notAdmitted(context, [command]), undefined);
+    },
+  },
+];

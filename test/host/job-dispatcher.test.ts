@@ -1,5 +1,0 @@
-import test from 'ava';
-import { jobDispatcherCases } from './job-dispatcher-cases.ts';
-
-for (const { title, play } of jobDispatcherCases)
-  test(title, t => t.notThrowsAsync(async () => play()));

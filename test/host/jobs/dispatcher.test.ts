@@ -1,0 +1,5 @@
+import test from 'ava';
+import { jobDispatcherCases } from './dispatcher-cases.ts';
+
+for (const { title, play } of jobDispatcherCases)
+  test(title, t => t.notThrowsAsync(async () => play()));

@@ -1,0 +1,209 @@
+import {
+  chmodSync,
+  existsSync,
+  mkdirSync,
+  mkdtempSync,
+  readdirSync,
+  readFileSync,
+  rmSync,
+  statSync,
+  writeFileSync,
+} from 'node:fs';
+import { tmpdir } from 'node:os';
+import { delimiter, join } from 'node:path';
+import test, { type ExecutionContext } from 'ava';
+import type { Home } from '../../../../src/orchestrator/drivers/container/container-labels.ts';
+import { DockerDriver } from '../../../../src/orchestrator/drivers/container/docker-driver.ts';
+import { KubernetesDriver } from '../../../../src/orchestrator/drivers/container/kubernetes-driver.ts';
+import { outputOf } from '../../../../src/orchestrator/logs/log-files.ts';
+import type { Work } from '../../../../src/orchestrator/spec/driver.ts';
+
+/* Where only commands reach an engine: what is called, by programs that only write it down. */
+
+/** Answers as the script says, and notes each call with what it was given to read. */
+function fakeProgram(t: ExecutionContext, name: string, script: string) {
+  const folder = mkdtempSync(join(tmpdir(), 'gossip-raft-commands-'));
+  t.teardown(() => rmSync(folder, { recursive: true }));
+  const calls = join(folder, 'calls');
+  const path = join(folder, name);
+  writeFileSync(path, `#!/bin/sh\necho "$*" >> ${calls}\nstate=${folder}/state\n${script}\n`);
+  chmodSync(path, 0o755);
+  process.env['PATH'] = `${folder}${delimiter}${process.env['PATH']}`;
+  const home: Home = { cluster: 'test', node: 'n0', folder: join(folder, 'home') };
+  mkdirSync(home.folder);
+  return { home, called: () => readFileSync(calls, 'utf8').trim().split('\n') };
+}
+
+const work = (unit: object): Work => ({
+  ...{ instance: 'calm-otter-3', epoch: 7, deployment: 'shop', unit: 'web', replica: 0 },
+  content: JSON.stringify(unit),
+});
+const wanted = new AbortController().signal;
+const allow = { images: ['nginx'], mounts: [], pull: false };
+const hasDeployment = async () => true;
+
+test.serial('without a socket, containers are run by docker compose, a project each', async t => {
+  process.env['DOCKER_HOST'] = 'ssh://elsewhere';
+  const { home, called } = fakeProgram(
+    t,
+    'docker',
+    `case "$*" in
+      *' up --detach') echo running > $state ;;
+      *' stop') echo exited > $state ;;
+      *' port web 80') echo 127.0.0.1:1 ;;
+      *' ps '*) echo "{\\"Service\\":\\"web\\",\\"State\\":\\"$(cat $state)\\",\\"ExitCode\\":3}" ;;
+      *' logs '*) echo 'web  | why' ;;
+    esac`,
+  );
+  const driver = new DockerDriver({ home, allow, hasDeployment });
+  t.is(await driver.problem(), undefined);
+  const service = { name: 'web', image: 'nginx:1.27', ports: [80], environment: { PRICE: '$5' } };
+  const running = await driver.start(work({ services: [service] }), wanted);
+  t.deepEqual(running.addresses, [{ service: 'web', port: 80, address: '127.0.0.1:1' }]);
+  const [name = ''] = readdirSync(home.folder).filter(one => one.endsWith('.compose.json'));
+  const file = JSON.parse(readFileSync(join(home.folder, name), 'utf8'));
+  t.like(file.services.web, {
+    image: 'nginx:1.27',
+    cap_drop: ['ALL'],
+    security_opt: ['no-new-privileges'],
+    ports: ['127.0.0.1::80'],
+    pull_policy: 'never',
+  });
+  // Compose would put a variable of its own there.
+  t.true(file.services.web.environment.includes('PRICE=$$5'));
+
+  const later = new DockerDriver({ home, allow, hasDeployment });
+  const found = await later.found();
+  t.like(found, [{ instance: 'calm-otter-3', epoch: 7 }]);
+  running.stop();
+  const end = await running.ended;
+  // As long as it does not know, it asks: without the program, for ever.
+  await found[0]?.ended;
+  t.false(end.isSuccess);
+  // Both of them have asked for its output, in one file.
+  t.regex(end.message, /^web: exit code 3(\nweb {2}\| why)+$/);
+  const project = name.replace('.compose.json', '');
+  const commands = called().filter(line => line.startsWith(`compose -p ${project} -f `));
+  const said = commands.map(line => line.split('.compose.json ')[1]);
+  for (const command of ['up --detach', 'stop', 'down --timeout 0']) {
+    t.true(said.includes(command), said.join('\n'));
+  }
+  t.false(existsSync(join(home.folder, name)));
+});
+
+test.serial('an output that docker compose has kept begins new files, too', async t => {
+  process.env['DOCKER_HOST'] = 'ssh://elsewhere';
+  const { home } = fakeProgram(
+    t,
+    'docker',
+    `case "$*" in
+      *' ps '*) echo '{"Service":"web","State":"exited"}' ;;
+      *' logs '*) yes words | head -c 3000000 ;;
+    esac`,
+  );
+  const driver = new DockerDriver({ home, allow, hasDeployment });
+  const running = await driver.start(work({ services: [{ name: 'web', image: 'nginx' }] }), wanted);
+  t.regex((await running.ended).message, /^web: exit code 0\nwords\n/);
+  const output = outputOf(home.folder, 'calm-otter-3');
+  t.deepEqual(
+    [output, `${output}.1`].map(path => statSync(path).size),
+    [0, 3_000_000],
+  );
+});
+
+test.serial('what docker compose says when it fails is the reason', async t => {
+  process.env['DOCKER_HOST'] = 'ssh://elsewhere';
+  const script = `case "$*" in *' up --detach') echo 'no such image' >&2; exit 17 ;; esac`;
+  const { home, called } = fakeProgram(t, 'docker', script);
+  const driver = new DockerDriver({ home, allow, hasDeployment });
+  const starting = driver.start(work({ services: [{ name: 'web', image: 'nginx' }] }), wanted);
+  await t.throwsAsync(starting, { message: 'docker: no such image' });
+  t.regex(called().at(-1) ?? '', / down --timeout 0$/);
+  t.deepEqual(await new DockerDriver({ home, allow, hasDeployment }).found(), []);
+});
+
+test.serial('the socket of an engine is not mounted, whatever way leads to it', async t => {
+  process.env['DOCKER_HOST'] = 'ssh://elsewhere';
+  const { home } = fakeProgram(t, 'docker', '');
+  const before = process.env['XDG_RUNTIME_DIR'];
+  t.teardown(() => {
+    if (before === undefined) delete process.env['XDG_RUNTIME_DIR'];
+    else process.env['XDG_RUNTIME_DIR'] = before;
+  });
+  process.env['XDG_RUNTIME_DIR'] = home.folder;
+  mkdirSync(join(home.folder, 'podman'));
+  writeFileSync(join(home.folder, 'podman/podman.sock'), '');
+  const mounts = [{ kind: 'folder', source: home.folder, target: '/host', isReadOnly: true }];
+  const options = { home, allow: { ...allow, mounts: [home.folder] }, hasDeployment };
+  const starting = new DockerDriver(options).start(
+    work({ services: [{ name: 'web', image: 'nginx', mounts }] }),
+    wanted,
+  );
+  await t.throwsAsync(starting, { message: /leads to the socket of a container engine$/ });
+});
+
+test.serial('a driver whose note of the engine was lost looks for one anew', async t => {
+  process.env['DOCKER_HOST'] = 'ssh://elsewhere';
+  const { home } = fakeProgram(t, 'docker', '');
+  // The disk was full.
+  writeFileSync(join(home.folder, 'containers'), '');
+  const driver = new DockerDriver({ home, allow, hasDeployment });
+  t.is(await driver.problem(), undefined);
+  t.deepEqual(await driver.found(), []);
+});
+
+const kubectl = `case "$*" in
+  'apply '*) cat > $state ;;
+  'delete '*) rm -f $state ;;
+  'get pods '*)
+    host=$(cat $state.host 2> /dev/null || echo 10.0.0.9)
+    echo "{\\"items\\":[{\\"status\\":{\\"podIP\\":\\"$host\\"}}]}" ;;
+  'get deployments '*) echo "{\\"items\\":[$(cat $state 2> /dev/null)]}" ;;
+  'get deployment '*) cat $state 2> /dev/null || true ;;
+esac`;
+
+test.serial('Kubernetes runs a Deployment for each instance, which goes with it', async t => {
+  const { home, called } = fakeProgram(t, 'kubectl', kubectl);
+  const driver = new KubernetesDriver({ home, images: ['nginx'] });
+  t.is(await driver.problem(), undefined);
+  const service = { name: 'web', image: 'nginx', ports: [80], memoryMib: 64 };
+  const running = await driver.start(work({ services: [service] }), wanted);
+  t.deepEqual(running.addresses, [{ service: 'web', port: 80, address: '10.0.0.9:80' }]);
+  const found = await driver.found();
+  t.like(found, [{ instance: 'calm-otter-3', epoch: 7 }]);
+  running.stop();
+  t.like(await running.ended, { isSuccess: false });
+  await found[0]?.ended;
+  const name = /deployment\/(\S+)/.exec(called().find(line => line.startsWith('wait ')) ?? '')?.[1];
+  t.true(called().some(line => line.startsWith(`delete deployment ${name} `)));
+  // Somebody else may have started it before, on a machine that is gone.
+  const [first = ''] = called().filter(line => line.startsWith('delete '));
+  t.regex(
+    first,
+    /^delete deployments --selector gossip-raft\/cluster=\w+,\S+instance=calm-otter-3 /,
+  );
+  t.deepEqual(await driver.found(), []);
+});
+
+test.serial('an instance has ended when Kubernetes has replaced its pod', async t => {
+  const { home } = fakeProgram(t, 'kubectl', kubectl);
+  const driver = new KubernetesDriver({ home, images: ['nginx'] });
+  const service = { name: 'web', image: 'nginx', ports: [80] };
+  const running = await driver.start(work({ services: [service] }), wanted);
+  writeFileSync(join(home.folder, '../state.host'), '10.0.0.10');
+  const message = 'Kubernetes has replaced its pod';
+  t.deepEqual(await running.ended, { isSuccess: false, message });
+  t.deepEqual(await driver.found(), []);
+});
+
+test.serial('without kubectl, or a cluster behind it, the driver says so', async t => {
+  const { home } = fakeProgram(t, 'kubectl', 'echo "connection refused" >&2; exit 1');
+  const driver = new KubernetesDriver({ home, images: ['nginx'] });
+  t.is(await driver.problem(), 'kubectl: connection refused');
+  const path = process.env['PATH'];
+  process.env['PATH'] = '/nowhere';
+  t.teardown(() => {
+    process.env['PATH'] = path;
+  });
+  t.regex((await driver.problem()) ?? '', /^kubectl: .*ENOENT/);
+});

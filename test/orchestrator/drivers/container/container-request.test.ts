@@ -1,0 +1,170 @@
+import {
+  mkdirSync,
+  mkdtempSync,
+  realpathSync,
+  rmdirSync,
+  rmSync,
+  symlinkSync,
+  writeFileSync,
+} from 'node:fs';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import test from 'ava';
+import { engineSockets } from '../../../../src/orchestrator/drivers/container/container-engine.ts';
+import {
+  readLabels,
+  serviceLabels,
+  startLabels,
+} from '../../../../src/orchestrator/drivers/container/container-labels.ts';
+import { containerRequest } from '../../../../src/orchestrator/drivers/container/container-request.ts';
+import { endText } from '../../../../src/orchestrator/drivers/container/container-unit.ts';
+import { manifestOf } from '../../../../src/orchestrator/drivers/container/kubernetes-manifest.ts';
+import { ServiceHealth } from '../../../../src/orchestrator/drivers/service-health.ts';
+import { allowedPath, isImageAllowed } from '../../../../src/orchestrator/spec/allow-list.ts';
+import { serviceWorkShape } from '../../../../src/orchestrator/spec/unit-spec.ts';
+
+/* What an engine is asked for, and what it is never asked for. */
+
+const service = serviceWorkShape.parse({
+  ...{ name: 'web', image: 'nginx', command: ['serve'], ports: [80], isReadOnly: true },
+  ...{ memoryMib: 64, cpuMille: 500, environment: { KEY: 'secret' }, memoryFolders: ['/tmp'] },
+  mounts: [{ kind: 'volume', source: 'files', target: '/data', isReadOnly: false }],
+  files: [{ source: '/etc/key', target: '/run/secrets/key' }],
+  labels: { 'gossip-raft.instance': 'somebody-else' },
+});
+const home = { cluster: 'test', node: 'n0', folder: '/data/services/n0' };
+const start = { instance: 'one', epoch: 7 };
+
+test('a container has limits, and no rights beyond those of any program', t => {
+  const request = containerRequest(service, {
+    ...{ name: 'one.7.web', environment: { KEY: 'secret' }, networks: ['inner'] },
+    labels: { ...startLabels(home, start), ...serviceLabels(service, 1) },
+    ...{ sourceOf: ({ source }) => `shop.${source}`, pathOf: path => path, hasHealthCommand: true },
+  });
+  t.like(request, { Image: 'nginx', Cmd: ['serve'], Env: ['KEY=secret'] });
+  t.like(request.HostConfig, {
+    ...{ Privileged: false, CapDrop: ['ALL'], SecurityOpt: ['no-new-privileges'] },
+    ...{ Memory: 64 * 2 ** 20, MemorySwap: 64 * 2 ** 20, NanoCpus: 5e8, ReadonlyRootfs: true },
+    PortBindings: { '80/tcp': [{ HostIp: '127.0.0.1', HostPort: '' }] },
+    Mounts: [
+      { Type: 'volume', Source: 'shop.files', Target: '/data', ReadOnly: false },
+      { Type: 'bind', Source: '/etc/key', Target: '/run/secrets/key', ReadOnly: true },
+    ],
+  });
+  // A service cannot say that it is another one, and its secrets are not in its labels.
+  const labels = request.Labels ?? {};
+  t.like(readLabels(labels), { ...start, serviceCount: 1, service: { name: 'web', ports: [80] } });
+  t.false(JSON.stringify(labels).includes('secret'));
+});
+
+test('Kubernetes is told all that a service says, or refuses it', t => {
+  const manifestFor = (fields: object) => {
+    const content = JSON.stringify({ services: [{ name: 'web', image: 'nginx', ...fields }] });
+    const work = { ...start, deployment: 'shop', unit: 'web', replica: 0, content };
+    return manifestOf(work, { home, images: ['nginx'] }).spec.template.spec;
+  };
+  const health = { command: ['look'], intervalMs: 2500, timeoutMs: 100, retries: 4, startMs: 0 };
+  const pod = manifestFor({
+    ...{ user: '1000:100', workingFolder: '/srv', memoryFolders: ['/tmp', '/run'] },
+    ...{ stopGraceMs: 90_000, health },
+  });
+  t.like(pod, {
+    terminationGracePeriodSeconds: 90,
+    volumes: [{ name: 'memory', emptyDir: { medium: 'Memory' } }],
+  });
+  t.like(pod.containers[0] ?? {}, {
+    workingDir: '/srv',
+    volumeMounts: [
+      { name: 'memory', mountPath: '/tmp', subPath: 'web-0' },
+      { name: 'memory', mountPath: '/run', subPath: 'web-1' },
+    ],
+    readinessProbe: {
+      ...{ exec: { command: ['look'] }, periodSeconds: 3, timeoutSeconds: 1, failureThreshold: 4 },
+    },
+    securityContext: { runAsUser: 1000, runAsGroup: 100 },
+  });
+  t.throws(() => manifestFor({ user: 'www' }), { message: /knows users by their numbers/ });
+});
+
+test('images are allowed by name and tag, or with all of their tags', t => {
+  const allowed = ['nginx', 'docker.io/library/redis:7', 'localhost:5000/team/app'];
+  const cases: readonly (readonly [string, boolean])[] = [
+    ['nginx', true],
+    ['nginx:1.27', true],
+    ['docker.io/library/nginx@sha256:00', true],
+    ['nginx-evil', false],
+    ['evil/nginx', false],
+    ['redis:7', true],
+    ['redis', false],
+    ['redis:8', false],
+    ['localhost:5000/team/app:2', true],
+    ['localhost', false],
+  ];
+  for (const [image, isAllowed] of cases) t.is(isImageAllowed(image, allowed), isAllowed, image);
+});
+
+test('the paths that are named are allowed, and nothing for lying in them', t => {
+  const folder = realpathSync(mkdtempSync(join(tmpdir(), 'gossip-raft-paths-')));
+  t.teardown(() => rmSync(folder, { recursive: true }));
+  const at = (name: string): string => join(folder, name);
+  for (const name of ['open/release', 'engine']) mkdirSync(at(name), { recursive: true });
+  for (const name of ['key', 'open/file', 'engine/socket']) writeFileSync(at(name), '');
+  symlinkSync(at('key'), at('link'));
+  symlinkSync(at('open/release'), at('current'));
+  const allowed = ['open/', 'link', 'current', 'open/file', 'engine', 'nothing'].map(at);
+  const look = (path: string): string => allowedPath(at(path), allowed, [at('engine/socket')]);
+  t.is(look('open'), at('open'));
+  t.is(look('link'), at('key'));
+  for (const path of ['key', 'open/release', 'open/../key']) {
+    t.throws(() => look(path), { message: /is not allowed here$/ }, path);
+  }
+  t.throws(() => look('nothing'), { message: /is not on this server$/ });
+  t.throws(() => look('engine'), { message: /leads to the socket of a container engine$/ });
+  t.throws(() => look('open/file'), { message: /open, which services may change$/ });
+  t.throws(() => look('current'), { message: /open, which services may change$/ });
+  // What a service does that has `open`: the engine would give the next one all of the machine.
+  rmdirSync(at('open/release'));
+  symlinkSync('/', at('open/release'));
+  t.throws(() => look('open/release'), { message: /is not allowed here$/ });
+  t.throws(() => look('current'), { message: /which services may change$/ });
+});
+
+test('an engine that is named is the only one that is tried', t => {
+  t.deepEqual(engineSockets({ DOCKER_HOST: 'unix:///run/one.sock' }), ['/run/one.sock']);
+  t.deepEqual(engineSockets({ DOCKER_HOST: 'tcp://elsewhere:2375' }), []);
+  t.is(engineSockets({})[0], '/var/run/docker.sock');
+});
+
+test('how a container has ended is told in words', t => {
+  t.is(endText(service, 3), 'exit code 3');
+  t.is(endText(service, 143), 'exit code 143, killed by SIGTERM');
+  t.regex(endText(service, 137), /most likely over its memory limit of 64 MiB$/);
+  t.is(endText({ ...service, memoryMib: 0 }, 137), 'exit code 137, killed by SIGKILL');
+});
+
+test('a service is unwell when it was not well for as long as its tries take', async t => {
+  let nowMs = 0;
+  let found: string | undefined = 'no';
+  const rule = { intervalMs: 1000, retries: 3, startMs: 2000 };
+  const health = new ServiceHealth(
+    rule,
+    async () => found,
+    () => nowMs,
+  );
+  const verdicts: (string | undefined)[] = [];
+  const checkAt = async (atMs: number, problem: string | undefined): Promise<void> => {
+    nowMs = atMs;
+    found = problem;
+    verdicts.push(await health.check());
+  };
+  await checkAt(0, 'no');
+  await checkAt(4900, 'no');
+  await checkAt(5500, 'no');
+  await checkAt(6000, '');
+  // Too early for another look.
+  await checkAt(6500, 'no');
+  await checkAt(7000, 'no');
+  await checkAt(8000, undefined);
+  await checkAt(9000, 'no');
+  t.deepEqual(verdicts, [undefined, undefined, 'no', '', '', '', '', 'no']);
+});

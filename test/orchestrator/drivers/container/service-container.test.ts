@@ -1,0 +1,35 @@
+import { mkdtempSync, rmSync, symlinkSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { PassThrough, type Readable, type Writable } from 'node:stream';
+import test from 'ava';
+import type { Container } from 'dockerode';
+import type { ContainerEngine } from '../../../../src/orchestrator/drivers/container/container-engine.ts';
+import { ServiceContainer } from '../../../../src/orchestrator/drivers/container/service-container.ts';
+import { serviceWorkShape } from '../../../../src/orchestrator/spec/unit-spec.ts';
+
+/* What is done with what a container says, by an engine that says what the test wants. */
+
+test('what a container says on a full disk is lost, and its agent lives', async t => {
+  const folder = mkdtempSync(join(tmpdir(), 'gossip-raft-'));
+  t.teardown(() => rmSync(folder, { recursive: true }));
+  const output = join(folder, 'output.log');
+  symlinkSync('/dev/full', output);
+  const said = new PassThrough();
+  const State = { Status: 'exited', ExitCode: 3 };
+  const container = {
+    inspect: async () => ({ State, NetworkSettings: { Ports: {}, Networks: {} } }),
+    logs: async () => said,
+    modem: {
+      demuxStream: (stream: Readable, copy: Writable) => {
+        stream.on('data', chunk => copy.write(chunk));
+      },
+    },
+  } as unknown as Container;
+  const { ended } = await ServiceContainer.follow({
+    ...{ container, output, engine: {} as ContainerEngine, isAlone: true, copiedUntilMs: 0 },
+    service: serviceWorkShape.parse({ name: 'web', image: 'nginx' }),
+  });
+  said.end('words\n');
+  t.is(await ended, 3);
+});

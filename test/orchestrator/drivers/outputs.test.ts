@@ -1,0 +1,166 @@
+import {
+  appendFileSync,
+  existsSync,
+  mkdirSync,
+  mkdtempSync,
+  readFileSync,
+  rmSync,
+  statSync,
+  symlinkSync,
+  utimesSync,
+  writeFileSync,
+} from 'node:fs';
+import { tmpdir } from 'node:os';
+import { dirname, join } from 'node:path';
+import test, { type ExecutionContext } from 'ava';
+import { sweepOutputs } from '../../../src/cli/run/agent.ts';
+import type { ClusterClient } from '../../../src/client/cluster-client.ts';
+import { mebibyte } from '../../../src/common/types.ts';
+import { InstanceOutputs } from '../../../src/orchestrator/logs/instance-logs.ts';
+import { rotate } from '../../../src/orchestrator/logs/log-files.ts';
+import { OutputReader } from '../../../src/orchestrator/logs/log-reader.ts';
+import type { Driver, Running } from '../../../src/orchestrator/spec/driver.ts';
+
+/* What instances have written, and how long it stays. */
+
+const dayMs = 24 * 60 * 60 * 1000;
+const wanted = new AbortController().signal;
+const mock: Driver = {
+  problem: async () => undefined,
+  version: async () => '1',
+  found: async () => [],
+  start: async () => ({}) as Running,
+};
+
+function folderFor(t: ExecutionContext): string {
+  const folder = mkdtempSync(join(tmpdir(), 'gossip-raft-'));
+  t.teardown(() => rmSync(folder, { recursive: true }));
+  return folder;
+}
+
+function write(outputs: InstanceOutputs, instance: string, text: string): string {
+  const path = outputs.pathOf(instance);
+  mkdirSync(dirname(path), { recursive: true });
+  appendFileSync(path, text);
+  return path;
+}
+
+const workOf = (instance: string, service: string) => ({
+  ...{ instance, epoch: 1, deployment: 'shop', unit: service, replica: 0 },
+  content: JSON.stringify({ services: [{ name: service }] }),
+});
+
+test('a reader misses nothing and repeats nothing, whatever files are begun', t => {
+  const path = join(folderFor(t), 'output.log');
+  appendFileSync(path, 'one\ntwo\nthr');
+  const reader = new OutputReader(path);
+  t.deepEqual(reader.last(1), ['two']);
+  t.deepEqual(reader.rest(), ['thr']);
+  appendFileSync(path, 'ee\nhalf a ü'.slice(0, -1));
+  t.deepEqual(reader.more(), ['three']);
+  const [first = 0, second = 0] = Buffer.from('ü');
+  appendFileSync(path, Buffer.from([first]));
+  t.deepEqual(reader.more(), []);
+  appendFileSync(path, Buffer.concat([Buffer.from([second]), Buffer.from('\n')]));
+  const filling = `${'x'.repeat(1023)}\n`.repeat(2048);
+  appendFileSync(path, filling);
+  rotate(path);
+  appendFileSync(path, 'next\n');
+  const lines = [...reader.more(), ...reader.more()];
+  t.is(lines[0], 'half a ü');
+  t.is(lines.at(-1), 'next');
+  t.is(lines.length, 2048 + 2);
+  t.deepEqual(new OutputReader(path).last(2), ['x'.repeat(1023), 'next']);
+});
+
+test('of a flood the end is kept, and on a full disk all that was there before', t => {
+  const path = join(folderFor(t), 'output.log');
+  const sizeOf = (name: string): number | undefined =>
+    statSync(name, { throwIfNoEntry: false })?.size;
+  const fill = (mebibytes: number): void =>
+    writeFileSync(path, `${'x'.repeat(mebibytes * mebibyte - 5)}last\n`);
+  const fillDisk = (): void => symlinkSync('/dev/full', `${path}.new`);
+  fill(20);
+  rotate(path);
+  t.deepEqual([sizeOf(path), sizeOf(`${path}.1`)], [0, 4 * mebibyte]);
+  t.true(readFileSync(`${path}.1`, 'utf8').endsWith('xlast\n'));
+  fillDisk();
+  fill(3);
+  rotate(path);
+  t.deepEqual([sizeOf(path), sizeOf(`${path}.1`)], [3 * mebibyte, 4 * mebibyte]);
+  t.is(sizeOf(`${path}.2`), undefined);
+  // What has filled it up gives it back.
+  fillDisk();
+  fill(20);
+  rotate(path);
+  t.is(sizeOf(path), 0);
+});
+
+test('what begins while the log is asked what it knows keeps its files', async t => {
+  const outputs = new InstanceOutputs(folderFor(t));
+  const home = join(dirname(write(outputs, 'fresh-3', 'words\n')), 'home');
+  const agent = { instances: [] as string[] };
+  const query = async () => {
+    await outputs.noting(mock).start(workOf('fresh-3', 'web'), wanted);
+    agent.instances.push('fresh-3');
+    mkdirSync(home);
+    return { answer: { instances: [] } };
+  };
+  await sweepOutputs({ query } as unknown as ClusterClient, outputs, agent);
+  t.true(existsSync(home));
+});
+
+test('outputs are found by deployment, service and instance, also by the next agent', async t => {
+  const folder = folderFor(t);
+  const driver = new InstanceOutputs(folder).noting(mock);
+  await driver.start(workOf('calm-fox-1', 'web'), wanted);
+  await driver.start(workOf('bold-elk-2', 'store'), wanted);
+  const outputs = new InstanceOutputs(folder);
+  t.is(outputs.find({ deployment: 'shop' }).length, 2);
+  t.deepEqual(outputs.find({ deployment: 'shop', service: 'store' }), ['bold-elk-2']);
+  t.deepEqual(outputs.find({ deployment: 'shop', service: 'web' }), ['calm-fox-1']);
+  t.deepEqual(outputs.find({ deployment: 'shop', service: 'web', instance: 'bold-elk-2' }), []);
+  t.deepEqual(outputs.find({ deployment: 'blog' }), []);
+});
+
+test('what was written last a week ago goes, unless it runs', async t => {
+  const outputs = new InstanceOutputs(folderFor(t));
+  const driver = outputs.noting(mock);
+  const paths = ['running-1', 'ended-2', 'fresh-3'].map(name => write(outputs, name, 'words\n'));
+  for (const name of ['running-1', 'ended-2', 'fresh-3'])
+    await driver.start(workOf(name, 'web'), wanted);
+  const longAgo = (Date.now() - 8 * dayMs) / 1000;
+  for (const path of paths.slice(0, 2)) {
+    utimesSync(path, longAgo, longAgo);
+    utimesSync(`${dirname(path)}.output.json`, longAgo, longAgo);
+  }
+  outputs.sweep(new Set(['running-1']));
+  t.deepEqual(paths.map(existsSync), [true, false, true]);
+  t.deepEqual(outputs.find({ deployment: 'shop' }), ['running-1', 'fresh-3']);
+});
+
+test('of what has ended only the output stays, and nothing for a service of the same name', async t => {
+  const outputs = new InstanceOutputs(folderFor(t));
+  const driver = outputs.noting(mock);
+  const paths = ['ended-2', 'fresh-3'].map(name => write(outputs, name, 'words\n'));
+  const caches = paths.map(path => join(dirname(path), 'cache'));
+  for (const cache of caches) mkdirSync(cache);
+  for (const name of ['ended-2', 'fresh-3']) await driver.start(workOf(name, 'web'), wanted);
+  outputs.sweep(new Set(['fresh-3']));
+  t.deepEqual([...paths, ...caches].map(existsSync), [true, true, false, true]);
+  await driver.start({ ...workOf('fresh-3', 'web'), deployment: 'blog' }, wanted);
+  t.false(existsSync(paths[1] ?? ''));
+});
+
+test('a reader splits an overlong line between characters', t => {
+  for (const missingBytes of [0, 1, 2, 3]) {
+    const path = join(folderFor(t), 'output.log');
+    const line = '😀'.repeat(20_000);
+    const bytes = Buffer.from(`${line}\n`);
+    const reader = new OutputReader(path);
+    appendFileSync(path, bytes.subarray(0, -1 - missingBytes));
+    const first = reader.more();
+    appendFileSync(path, bytes.subarray(-1 - missingBytes));
+    t.true([...first, ...reader.more()].join('') === line);
+  }
+});

@@ -1,0 +1,307 @@
+import { spawn } from 'node:child_process';
+import { EventEmitter, once } from 'node:events';
+import {
+  mkdirSync,
+  mkdtempSync,
+  readdirSync,
+  readFileSync,
+  readlinkSync,
+  rmSync,
+  writeFileSync,
+} from 'node:fs';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import test, { type ExecutionContext } from 'ava';
+import { memoryMibOf } from '../../../../src/orchestrator/drivers/process/group-memory.ts';
+import { ProcessDriver } from '../../../../src/orchestrator/drivers/process/process-driver.ts';
+import {
+  hasGroup,
+  type ProcessRecord,
+  recordsIn,
+  startOf,
+} from '../../../../src/orchestrator/drivers/process/process-record.ts';
+import { ServicePorts } from '../../../../src/orchestrator/drivers/process/service-ports.ts';
+import type { Running, Work } from '../../../../src/orchestrator/spec/driver.ts';
+import { until } from '../../../fixtures/until.ts';
+
+/* Real processes, as the agent of a server runs them. */
+
+const node = process.execPath;
+/** Says what it was given, and serves until it is told to end. */
+const server = `
+  console.log(JSON.stringify({ ...process.env, cwd: process.cwd(), pid: process.pid }));
+  require('node:http').createServer((_, answer) => answer.end('well')).listen(process.env.PORT);`;
+
+const lasts = 'setInterval(() => {}, 1000);';
+
+function driverIn(t: ExecutionContext, commands: readonly string[] = [node]) {
+  const folder = mkdtempSync(join(tmpdir(), 'gossip-raft-agent-'));
+  const running: Running[] = [];
+  t.teardown(async () => {
+    for (const one of running) one.kill();
+    await Promise.all(running.map(({ ended }) => ended));
+    rmSync(folder, { recursive: true });
+  });
+  const open = (): ProcessDriver => new ProcessDriver({ folder, node: 'n0', commands });
+  const driver = open();
+  const start = (instance: string, content: object): Promise<Running> =>
+    startAll(instance, [{ name: 'web', ...content }]);
+  const startAll = async (instance: string, services: readonly object[]): Promise<Running> => {
+    const work: Work = {
+      ...{ instance, epoch: 7, deployment: 'shop', unit: 'web', replica: 0 },
+      content: JSON.stringify({ services }),
+    };
+    const one = await driver.start(work);
+    running.push(one);
+    return one;
+  };
+  const output = (instance: string): string =>
+    readFileSync(join(folder, instance, 'output.log'), 'utf8');
+  return { driver, open, start, startAll, output, running, folder };
+}
+
+const isWell = (running: Running): Promise<true> =>
+  until('it is well', async () => (await running.check()) === '' || undefined);
+
+test('a process gets a folder, a port and its epoch, and nothing of ours', async t => {
+  process.env['SECRET_OF_OURS'] = 'x';
+  const { start, output } = driverIn(t);
+  const command = [node, '-e', server];
+  const running = await start('one', { command, ports: [80], environment: { COLOUR: 'blue' } });
+  await isWell(running);
+  const [{ address = '', port } = {}] = running.addresses;
+  t.is(port, 80);
+  t.is(await (await fetch(`http://${address}`)).text(), 'well');
+  const told = JSON.parse(output('one'));
+  t.like(told, { COLOUR: 'blue', SERVICE_EPOCH: '7', SERVICE_INSTANCE: 'one', SERVICE_NODE: 'n0' });
+  t.is(told.PORT, address.split(':')[1]);
+  t.is(told.PORT_80, told.PORT);
+  t.is(told.SECRET_OF_OURS, undefined);
+  t.regex(told.cwd, /one\/home$/);
+  t.is(told.HOME, told.cwd);
+  running.stop();
+  t.like(await running.ended, { isSuccess: false });
+});
+
+test('a process begins in an empty folder each time, and what we write is not in it', async t => {
+  const { start, output } = driverIn(t, ['sh']);
+  const command = ['sh', '-c', 'ls -A; touch left; rm -rf ./* && echo removed && touch left'];
+  for (const _ of ['first', 'second']) await (await start('one', { command })).ended;
+  t.is(output('one'), 'removed\nremoved\n');
+});
+
+test('a health check has the environment of its service, which may write over its own', async t => {
+  const { start } = driverIn(t, [node, 'env']);
+  // As databases do, to show in the list of processes what they are about.
+  const command = ['env', '-i', 'sleep', '60'];
+  const isGiven = 'process.exit(process.env.PORT && process.env.PATH ? 0 : 1)';
+  const health = {
+    command: [node, '-e', isGiven],
+    ...{ intervalMs: 100, timeoutMs: 5000, retries: 100, startMs: 0 },
+  };
+  await isWell(await start('one', { command, ports: [80], health }));
+  t.pass();
+});
+
+test('what the processes of a service share counts once where its memory is limited', async t => {
+  const { start, folder } = driverIn(t);
+  // They share the program at least.
+  const family = `const { spawn } = require('node:child_process');
+    for (let child = 0; child < 3; child += 1) spawn('${node}', ['-e', '${lasts}']);
+    ${lasts}`;
+  await start('one', { command: [node, '-e', family] });
+  const [{ pid = 0 } = {}] = recordsIn(folder);
+  const [sum, taken] = await until('all of them run', async () => {
+    const counts = [await memoryMibOf(pid, Number.POSITIVE_INFINITY), await memoryMibOf(pid, 0)];
+    return (counts[0] ?? 0) > 120 && counts;
+  });
+  t.true(Number(taken) > 10 && Number(taken) < 0.8 * Number(sum), `${taken} of ${sum} MiB`);
+});
+
+test('a service that takes more memory than it may is killed, and the reason is told', async t => {
+  const { start } = driverIn(t);
+  const eats = 'const all = []; setInterval(() => all.push(Buffer.alloc(1e7, 1)), 50);';
+  const { ended } = await start('one', { command: [node, '-e', eats], memoryMib: 150 });
+  t.regex((await ended).message, /^killed: it had taken \d+ MiB of memory, and may take 150/);
+});
+
+test('a start that fails leaves no file open', async t => {
+  const { start, folder } = driverIn(t);
+  // Nothing can be noted there.
+  mkdirSync(join(folder, 'one.web.process.json.new'));
+  await t.throwsAsync(start('one', { command: [node] }), { code: 'EISDIR' });
+  const open = readdirSync('/proc/self/fd').flatMap(file => {
+    try {
+      return readlinkSync(`/proc/self/fd/${file}`);
+    } catch {
+      // It was that of the folder.
+      return [];
+    }
+  });
+  t.false(open.includes(join(folder, 'one/output.log')));
+});
+
+test('no two services get the same port, also before they listen there', async t => {
+  const drawn = [5, 5, 5, 6, 5, 7];
+  const ports = new ServicePorts(async () => drawn.shift() ?? 8);
+  t.deepEqual(await ports.take(1), [5]);
+  t.deepEqual(await ports.take(1), [6]);
+  const unit = new EventEmitter();
+  const ended = once(unit, 'end');
+  ports.keep([5, 7], ended);
+  t.deepEqual(await ports.take(1), [8]);
+  unit.emit('end');
+  await ended;
+  drawn.push(5, 7);
+  t.deepEqual(await ports.take(2), [5, 7]);
+});
+
+test('an agent that comes later finds what runs, and ends it with all that it has started', async t => {
+  const { start, open, output } = driverIn(t);
+  const family = `
+    const { spawn } = require('node:child_process');
+    console.log(spawn('${node}', ['-e', 'setInterval(() => {}, 1000)']).pid);
+    process.on('SIGTERM', () => {});
+    setInterval(() => {}, 1000);`;
+  await start('two', { command: [node, '-e', family], stopGraceMs: 300 });
+  const child = await until('its child', () => {
+    const pid = Number(output('two').trim());
+    return pid > 0 ? pid : undefined;
+  });
+  const [found, ...others] = await open().found();
+  t.like(found, { instance: 'two', epoch: 7 });
+  t.is(others.length, 0);
+  found?.stop();
+  t.like(await found?.ended, { isSuccess: false });
+  await until('its child has ended, too', () => startOf(child) === undefined);
+  t.deepEqual(await open().found(), []);
+});
+
+test('a process whose number nobody has noted is found by its environment, and ended', async t => {
+  const { start, open, folder } = driverIn(t);
+  const running = await start('six', { command: [node, '-e', 'setInterval(() => {}, 1000)'] });
+  const [path = ''] = readdirSync(folder).filter(name => name.endsWith('.process.json'));
+  const record = JSON.parse(readFileSync(join(folder, path), 'utf8'));
+  // Its agent was killed right behind the start.
+  writeFileSync(join(folder, path), JSON.stringify({ ...record, pid: 0, startedAt: '' }));
+  const [found] = await open().found();
+  t.is(found?.instance, 'six');
+  await found?.ended;
+  await running.ended;
+  t.is(startOf(record.pid), undefined);
+});
+
+test('how a process has ended is told, with its last lines', async t => {
+  const { start } = driverIn(t);
+  const fails = await start('three', {
+    command: [node, '-e', 'console.error("why"); process.exit(3)'],
+  });
+  t.deepEqual(await fails.ended, { isSuccess: false, message: 'exit code 3\nwhy' });
+  const succeeds = await start('four', { command: [node, '-e', ''] });
+  t.like(await succeeds.ended, { isSuccess: true });
+});
+
+test('what is not allowed, or is not there, does not run', async t => {
+  const { start, driver, open } = driverIn(t, ['/usr/bin/env', '/nowhere/nothing']);
+  await t.throwsAsync(start('five', { command: [node] }), { message: /is not allowed here/ });
+  await t.throwsAsync(start('six', { command: ['../env'] }), { message: /is not allowed here/ });
+  await t.throwsAsync(start('seven', { command: ['/nowhere/nothing'] }), { message: /ENOENT/ });
+  t.like(await (await start('eight', { command: ['env'] })).ended, { isSuccess: true });
+  t.is(await driver.problem(), undefined);
+  t.deepEqual(await open().found(), []);
+});
+
+test('what a service has started ends before its place is free, also when it died first', async t => {
+  const { start } = driverIn(t);
+  const orphan = `
+    const { spawn } = require('node:child_process');
+    const child = spawn('${node}', ['-e', 'process.on("SIGTERM", () => {}); setInterval(() => {}, 1000)']);
+    console.log(child.pid);
+    setTimeout(() => process.exit(1), 300);`;
+  const ended = await (await start('nine', { command: [node, '-e', orphan] })).ended;
+  const [, pid = '0'] = ended.message.split('\n');
+  t.is(startOf(Number(pid)), undefined);
+});
+
+const says = (text: string, then = ''): string[] => [node, '-e', `console.log('${text}'); ${then}`];
+const serves = "require('node:net').createServer().listen(process.env.PORT);";
+
+test('services of a unit start in their order, find each other, and end together', async t => {
+  const { startAll, open, output } = driverIn(t);
+  const isThere = "require('node:fs').existsSync('well') ? 0 : 1";
+  const isWellLater = "setTimeout(() => require('node:fs').writeFileSync('well', ''), 300);";
+  const running = await startAll('ten', [
+    {
+      name: 'web',
+      command: [node, '-e', `console.log('web', process.env.ADDRESS_MY_DB); ${serves}`],
+      ports: [80],
+      after: [{ service: 'my-db', is: 'healthy' }],
+    },
+    {
+      name: 'my-db',
+      command: says('db', `${isWellLater} ${lasts} process.on('SIGUSR2', () => process.exit(0))`),
+      ...{ ports: [5432], workingFolder: 'data', stopSignal: 'SIGUSR2' },
+      after: [{ service: 'prepare', is: 'completed' }],
+      health: {
+        command: [node, '-e', `process.exit(${isThere})`],
+        ...{ intervalMs: 100, timeoutMs: 5000, retries: 50, startMs: 0 },
+      },
+    },
+    { name: 'prepare', command: says('prepared') },
+  ]);
+  await isWell(running);
+  const place = running.addresses.find(({ service }) => service === 'my-db')?.address;
+  t.deepEqual(output('ten').trim().split('\n'), ['prepared', 'db', `web ${place}`]);
+  const [found, ...others] = await open().found();
+  t.is(others.length, 0);
+  const places = (one: Running | undefined) => one?.addresses.map(({ address }) => address).sort();
+  t.deepEqual(places(found), places(running));
+  await isWell(found as Running);
+  running.stop();
+  t.regex((await running.ended).message, /^(web: killed by SIGTERM|my-db: exit code 0)/);
+  t.deepEqual(await open().found(), []);
+});
+
+test('a unit ends when one of its services does, or cannot begin', async t => {
+  const { startAll, open } = driverIn(t);
+  const web = { name: 'web', command: says('web', lasts) };
+  const fails = { name: 'job', command: says('job', 'process.exit(3);') };
+  const ended = await (await startAll('eleven', [web, fails])).ended;
+  t.like(ended, { isSuccess: false });
+  t.regex(ended.message, /^job: exit code 3\n/);
+  const waits = { ...web, after: [{ service: 'job', is: 'completed' }] };
+  const never = await (await startAll('twelve', [waits, fails])).ended;
+  t.deepEqual(never, { isSuccess: false, message: 'exit code 3\njob' });
+  const stopped = await startAll('thirteen', [
+    { ...web, after: [{ service: 'job', is: 'completed' }] },
+    { name: 'job', command: says('job', lasts) },
+  ]);
+  t.is(await stopped.check(), undefined);
+  stopped.stop();
+  t.regex((await stopped.ended).message, /^it was ended before all of it had started/);
+  const outside = startAll('fourteen', [{ ...web, workingFolder: '../eleven' }]);
+  await t.throwsAsync(outside, { message: /is not in its folder/ });
+  t.deepEqual(await open().found(), []);
+});
+
+test('a process that its parent never asks after runs no more', async t => {
+  // It ends when its parent is `sleep`: a shell might ask.
+  const child = "setsid sh -c 'until grep -q sleep /proc/$PPID/comm; do :; done'";
+  const parent = spawn('sh', ['-c', `${child} & echo $!; exec sleep 60`]);
+  t.teardown(() => parent.kill());
+  const [said] = await once(parent.stdout, 'data');
+  const pid = Number(said);
+  await until('it has ended', () => startOf(pid) === undefined);
+  t.notThrows(() => process.kill(pid, 0), 'its number is taken');
+  t.false(hasGroup({ pid, startedAt: '1' } as ProcessRecord));
+});
+
+test('what a service has started in a session of its own ends with it', async t => {
+  const { start, output } = driverIn(t, ['sh']);
+  const running = await start('one', { command: ['sh', '-c', 'setsid sleep 60 & echo $!; wait'] });
+  const pid = await until('it has started it', () => Number(output('one')));
+  t.not(startOf(pid), undefined);
+  running.kill();
+  await running.ended;
+  t.is(startOf(pid), undefined);
+});

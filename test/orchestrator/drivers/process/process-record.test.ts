@@ -1,0 +1,65 @@
+import { spawn } from 'node:child_process';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import test, { type ExecutionContext } from 'ava';
+import {
+  hasGroup,
+  type ProcessRecord,
+  startOf,
+  straysOf,
+} from '../../../../src/orchestrator/drivers/process/process-record.ts';
+import { bootId, sendSignal } from '../../../../src/orchestrator/drivers/process/process-table.ts';
+import { until } from '../../../fixtures/until.ts';
+import { moduleOf, sayLimited } from '../limited.ts';
+
+/* Whether a process is still the one that somebody has noted. */
+
+/** A group of its own; its number. */
+function run(t: ExecutionContext, script: string, environment: NodeJS.ProcessEnv = {}): number {
+  const env = { PATH: process.env['PATH'], ...environment };
+  const { pid = 0 } = spawn('sh', ['-c', script], { detached: true, stdio: 'ignore', env });
+  t.teardown(() => sendSignal(-pid, 'SIGKILL'));
+  return pid;
+}
+
+const recordOf = (fields: Partial<ProcessRecord>): ProcessRecord => ({
+  ...{ instance: 'one', epoch: 7, service: 'web', lasting: ['web'], pid: 0, startedAt: '' },
+  ...{ stopGraceMs: 1000, stopSignal: 'SIGTERM', memoryMib: 0, addresses: [], health: undefined },
+  ...fields,
+});
+
+test('a number that was noted before the machine was started anew is that of others', async t => {
+  const pid = run(t, 'sleep 60 & exec true');
+  await until('the first of them has ended', () => startOf(pid) === undefined);
+  t.true(hasGroup(recordOf({ pid, boot: bootId() })));
+  t.true(hasGroup(recordOf({ pid })), 'older versions do not say it');
+  t.false(hasGroup(recordOf({ pid, boot: 'yesterday' })));
+});
+
+test('what an older version has started in its own folder is found', async t => {
+  const env = { HOME: join(tmpdir(), 'one'), SERVICE_EPOCH: '7', SERVICE_NAME: 'web' };
+  const pid = run(t, 'exec sleep 60', env);
+  const found = (epoch: number) => straysOf(recordOf({ epoch }), tmpdir());
+  await until('it', () => found(7).length === 1);
+  t.deepEqual(found(7), [pid]);
+  t.deepEqual(found(8), []);
+});
+
+test('while too many files are open, nothing is taken for ended', async t => {
+  const pid = run(t, 'exec sleep 60');
+  const record = recordOf({ pid, startedAt: startOf(pid) ?? '' });
+  const script = `
+    import { closeSync, openSync } from 'node:fs';
+    import { setTimeout as wait } from 'node:timers/promises';
+    import { ServiceProcess } from '${moduleOf('orchestrator/drivers/process/service-process')}';
+    const files = [];
+    try {
+      for (;;) files.push(openSync('/dev/null'));
+    } catch {}
+    const { ended } = new ServiceProcess(${JSON.stringify(record)}, '/nowhere');
+    console.log(await Promise.race([ended.then(() => 'ended'), wait(500, 'runs')]));
+    for (const file of files) closeSync(file);
+    process.kill(${pid}, 'SIGKILL');
+    console.log((await ended).message);`;
+  t.is(sayLimited('-n 100', script), 'runs\nexit code unknown\n');
+});

@@ -1,0 +1,114 @@
+import { once } from 'node:events';
+import { mkdtempSync, rmSync } from 'node:fs';
+import { type AddressInfo, connect, createServer, type Server, type Socket } from 'node:net';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import test, { type ExecutionContext } from 'ava';
+import { InstanceOutputs } from '../../../src/orchestrator/logs/instance-logs.ts';
+import { AgentServer } from '../../../src/orchestrator/proxy/agent-server.ts';
+import { openWay } from '../../../src/orchestrator/proxy/dial.ts';
+import { PublishedPorts } from '../../../src/orchestrator/proxy/published-ports.ts';
+import { freePorts } from '../../fixtures/free-ports.ts';
+import { until } from '../../fixtures/until.ts';
+
+/* Connections to published ports, and through other agents. */
+
+const host = '127.0.0.1';
+const large = Buffer.alloc(8 * 1024 * 1024, 'x');
+
+/** Answers only when it has heard everything, with its name and all that it has heard. */
+async function startService(t: ExecutionContext, name: string): Promise<string> {
+  const server = createServer({ allowHalfOpen: true }, socket => {
+    const heard: Buffer[] = [];
+    socket.on('error', () => undefined);
+    socket.on('data', chunk => heard.push(chunk));
+    socket.on('end', () => socket.end(Buffer.concat([Buffer.from(name), ...heard])));
+  });
+  return listen(t, server);
+}
+
+async function listen(t: ExecutionContext, server: Server): Promise<string> {
+  await once(server.listen(0, host), 'listening');
+  t.teardown(() => server.close());
+  return `${host}:${(server.address() as AddressInfo).port}`;
+}
+
+async function allOf(socket: Socket): Promise<string> {
+  const heard: Buffer[] = [];
+  for await (const chunk of socket) heard.push(chunk);
+  return Buffer.concat(heard).toString();
+}
+
+/** Says everything, ends, and then hears everything. */
+async function askAt(port: number, words: Buffer | string): Promise<string> {
+  const socket = connect({ port, host, allowHalfOpen: true });
+  socket.end(words);
+  return allOf(socket);
+}
+
+function publish(t: ExecutionContext): PublishedPorts {
+  const ports = new PublishedPorts(({ host: wanted }) => wanted === host);
+  t.teardown(() => ports.close());
+  return ports;
+}
+const target = (address: string) => ({ address, door: undefined });
+
+test('each connection goes to the next instance, past one that is gone, and nothing is lost', async t => {
+  const [port = 0, gone = 0] = await freePorts(2);
+  const [one, two] = [await startService(t, 'one'), await startService(t, 'two')];
+  const ports = publish(t);
+  const place = { host, port };
+  const targets = [one, `${host}:${gone}`, two].map(target);
+  ports.follow([{ place, targets }]);
+  await until('the port is open', () => ports.listensOn.includes(port));
+  const answers = [await askAt(port, ''), await askAt(port, ''), await askAt(port, '')];
+  t.deepEqual(new Set(answers), new Set(['one', 'two']));
+  t.is((await askAt(port, large)).length, 'one'.length + large.length);
+});
+
+test('whoever connects while nothing runs waits for the next instance; others may not listen', async t => {
+  const [port = 0] = await freePorts(1);
+  const ports = publish(t);
+  const place = { host, port };
+  ports.follow([
+    { place, targets: [] },
+    { place: { host: '0.0.0.0', port }, targets: [] },
+  ]);
+  await until('the port is open', () => ports.listensOn.includes(port));
+  t.deepEqual(ports.listensOn, [port]);
+  const asked = askAt(port, 'hello ');
+  ports.follow([{ place, targets: [target(await startService(t, 'one '))] }]);
+  t.is(await asked, 'one hello ');
+});
+
+test('a port that somebody else has is taken when it is free, and given back', async t => {
+  const other = createServer();
+  const { port } = { port: Number((await listen(t, other)).split(':')[1]) };
+  const ports = publish(t);
+  ports.follow([{ place: { host, port }, targets: [] }]);
+  await new Promise(resolve => setTimeout(resolve, 50));
+  t.deepEqual(ports.listensOn, []);
+  other.close();
+  await until('the port is taken over', () => ports.listensOn.includes(port));
+  ports.follow([]);
+  t.deepEqual(ports.listensOn, []);
+});
+
+test('another agent passes connections on to its instances alone, and to members alone', async t => {
+  const folder = mkdtempSync(join(tmpdir(), 'gossip-raft-'));
+  t.teardown(() => rmSync(folder, { recursive: true }));
+  const [own, foreign] = [await startService(t, 'own '), await startService(t, 'foreign ')];
+  const outputs = new InstanceOutputs(folder);
+  const isOurs = (address: string): boolean => address === own;
+  const server = await AgentServer.start({ host: '0.0.0.0', outputs, isOurs });
+  t.teardown(() => server.close());
+  const { door } = server;
+  const socket = await openWay({ address: own, door });
+  socket.end(large);
+  t.is((await allOf(socket)).length, 'own '.length + large.length);
+  await t.throwsAsync(openWay({ address: foreign, door }), { message: /does not pass on/ });
+  const stranger = { ...door, token: 'guessed' };
+  await t.throwsAsync(openWay({ address: own, door: stranger }), { message: /does not pass on/ });
+  const [, port] = door.address.split(':');
+  t.is((await fetch(`http://${host}:${port}/outputs?deployment=shop`)).status, 403);
+});

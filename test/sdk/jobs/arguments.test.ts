@@ -1,0 +1,69 @@
+import test from 'ava';
+import { JobEnded, Queue, QueueEvents, RetryError, Worker } from '../../../src/sdk/jobs/index.ts';
+import { withMockGateway } from './mock-gateway.ts';
+
+type InvalidCalls = readonly (readonly [() => unknown, RegExp])[];
+
+const untyped = (value: unknown): never => value as never;
+const handler = (): number => 1;
+
+function testRejected(
+  title: string,
+  code: string,
+  list: (url: string, queue: Queue) => InvalidCalls,
+): void {
+  test(`${title} are rejected with ${code} before any request`, t =>
+    withMockGateway(
+      (_, response) => response.writeHead(400).end('unexpected request'),
+      async url => {
+        for (const [call, message] of list(url, new Queue(url, 'q'))) {
+          await t.throwsAsync(async () => await call(), { code, message }, String(call));
+        }
+      },
+    ));
+}
+
+testRejected('invalid constructor arguments', 'invalidArgument', url => [
+  [() => new Queue('mail', untyped({ connection: {} })), /connect\(\)/],
+  [() => new Queue(url, untyped(undefined)), /name is missing/],
+  [() => new Queue(url, 'q', untyped({ patience: 1 })), /"patienceMs"/],
+  [() => new Queue(url, 'q', { patienceMs: Number.NaN }), /milliseconds/],
+  [() => new Queue(url, 'q', untyped({ defaultJobOptions: {} })), /defaults/],
+  [() => new QueueEvents(url, untyped(undefined)), /queue is missing/],
+  [() => Reflect.construct(QueueEvents, [url, 'q', { lastEventId: 1 }]), /after=/],
+  [() => new Worker(untyped(undefined), 'q', handler), /connect\(\)/],
+  [() => new Worker(url, 'q', untyped('./processor.js')), /expected a function/],
+  [() => new Worker(url, 'q', handler, untyped(5)), /expected an object/],
+  [() => new Worker(url, 'q', handler, untyped({ limiter: {} })), /"limiter".*rate/],
+  [() => new Worker(url, 'q', handler, untyped({ lockDuration: 1 })), /"leaseMs"/],
+  [() => new Worker(url, 'q', handler, untyped({ concurency: 1 })), /"concurrency"/],
+  [() => new RetryError('later', untyped({ delay: 1 })), /"delayMs"/],
+  [() => new JobEnded(untyped('timeout')), /timedOut/],
+]);
+
+testRejected('invalid job IDs and waits', 'invalidArgument', (_, queue) => [
+  ...(['get', 'finished', 'cancel', 'retry', 'promote'] as const).flatMap(method =>
+    [undefined, '', '.', '..', { id: 'a' }].map(
+      id => [() => queue[method](untyped(id)), /job ID/] as const,
+    ),
+  ),
+  [() => queue.finished('a', untyped(1000)), /waitMs/],
+  [() => queue.finished('a', untyped({ timeout: 1 })), /waitMs/],
+  [() => queue.finished('a', { waitMs: Number.NaN }), /milliseconds/],
+]);
+
+testRejected('invalid job options and queue settings', 'wrongShape', (url, queue) => [
+  [() => new Worker(url, untyped(undefined), handler), /"queues"/],
+  [() => queue.add('a', 1, untyped({ attempts: 1 })), /"maxAttempts"/],
+  [() => queue.add('a', 1, untyped({ queue: 'other' })), /unknown option "queue"/],
+  [() => queue.add('a', 1, untyped({ backoff: { type: 'fixed' } })), /"kind"/],
+  [() => queue.add('a', 1, untyped(3)), /expected an object/],
+  [() => queue.add('a', 1, { runAt: new Date('soon') }), /valid date/],
+  [() => queue.add('a', handler), /JSON value/],
+  [() => queue.add('a', Promise.resolve(1)), /JSON value/],
+  [() => queue.addBulk(untyped({})), /array/],
+  [() => queue.addBulk(untyped([{ name: 'a', data: 1 }])), /jobs\.0.*"type"/],
+  [() => queue.addBulk(untyped([{ type: 'a', payload: 1 }])), /"data"/],
+  [() => queue.configure(untyped({ rate: { max: 1 } })), /"count"/],
+  [() => queue.configure({ concurrency: Number.NaN }), /"concurrency"/],
+]);

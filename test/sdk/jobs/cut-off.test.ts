@@ -1,0 +1,44 @@
+import { once } from 'node:events';
+import { createServer } from 'node:http';
+import type { AddressInfo } from 'node:net';
+import test from 'ava';
+import type { JobDoor } from '../../../src/sdk/jobs/backend.ts';
+import { HttpDoor } from '../../../src/sdk/jobs/http-backend.ts';
+import { type FromHeart, Heart } from '../../../src/sdk/jobs/lease-renewer.ts';
+
+/* What a worker makes of a cluster that it does not reach, or only in part. */
+
+test('whoever has no answer hears that its job is lost before somebody else gets it', async t => {
+  const never = new Promise<never>(() => undefined);
+  const door = { settle: () => never, standings: () => never } as unknown as JobDoor;
+  const leaseMs = 2500;
+  const lost = new Promise<FromHeart>(resolve => {
+    const heart = new Heart(door, resolve);
+    t.teardown(() => heart.close());
+    heart.hear({ type: 'begin', jobs: [{ id: 'job-1', token: 7, leaseMs }] });
+  });
+  const beganAt = performance.now();
+  t.deepEqual(await lost, { token: 7, standing: 'lost' });
+  t.true(performance.now() - beganAt >= 0.8 * leaseMs - 1);
+});
+
+test('the answer of a proxy, or to too many connections, says nothing of the job', async t => {
+  const settled = { jobs: [{ accepted: true, cancelled: false }] };
+  const problem = { code: 'tooManyConnections', detail: 'too many' };
+  const answers = [
+    { status: 502, body: '<html>bad gateway</html>' },
+    { status: 503, body: JSON.stringify(problem) },
+    { status: 200, body: JSON.stringify(settled) },
+  ];
+  const server = createServer((_, response) => {
+    const { status, body } = answers.shift() ?? { status: 404, body: '' };
+    response.writeHead(status).end(body);
+  }).listen(0, '127.0.0.1');
+  await once(server, 'listening');
+  t.teardown(() => server.close());
+  const { port } = server.address() as AddressInfo;
+  const door = new HttpDoor(`http://127.0.0.1:${port}`);
+  const said = { action: 'complete', id: 'job-1', token: 7, result: 1 } as const;
+  await t.notThrowsAsync(door.settle([said]));
+  t.is(answers.length, 0);
+});

@@ -1,0 +1,55 @@
+import test from 'ava';
+import { commandsAt } from '../../fixtures/commands-at.ts';
+import { sharedCluster } from '../../fixtures/shared-cluster.ts';
+
+/* Jobs at the command line. */
+
+const { ask, started } = sharedCluster(test);
+const { start, run } = commandsAt(started);
+
+test.serial('a worker runs a command for each job, and says what comes of it', async t => {
+  const handle =
+    'case $JOB_TYPE in bad) echo "no $JOB_ATTEMPT" >&2; exit 3;; slow) sleep 60;; esac; cat';
+  const worker = start('worker', '--queue', 'mail', '--exec', handle, '--concurrency', '2');
+  const payload = '{"n":12345678901234567890}';
+  const done = await run('job', 'add', 'mail', payload, '--wait');
+  t.true(done.text.includes(`"payload":${payload}`), done.text);
+  t.regex(done.text, /"state":"done"/);
+  const bad = await run('job', 'add', 'mail', '1', '--type', 'bad', '--attempts', '1', '--wait');
+  t.regex(bad.text, /"state":"dead".*"error":"exit 3: no 1"/);
+  const slow = (await run('job', 'add', 'mail', '1', '--type', 'slow')).text.trim();
+  await ask('GET', `/v1/jobs/${slow}`);
+  await worker.says(/attempt 1: exit 3/);
+  t.is((await run('job', 'cancel', slow)).code, 0);
+  t.regex((await run('job', 'list', '--queue', 'mail')).text, /\tmail\tslow\tcancelled\t/);
+  worker.child.kill('SIGTERM');
+  t.is((await worker.ended()).code, 0);
+});
+
+test.serial('queues and schedules are set, listed and explained', async t => {
+  t.is((await run('queue', 'pause', 'post')).code, 0);
+  t.regex((await run('queue', 'list')).text, /^post\tempty, paused$/m);
+  t.regex((await run('queue', 'set', 'post', '{"concurrency":3}')).text, /"concurrency": 3/);
+  const put = await run('schedule', 'put', 'daily', '{"cron":"0 8 * * *","payload":1}');
+  t.regex(put.text, /^daily\tnext \d{4}-.*T08:00:00.000Z\tnever yet\n$/);
+  t.is((await run('schedule', 'list')).text, put.text);
+  t.is((await run('schedule', 'remove', 'daily')).code, 0);
+});
+
+test.serial('what is wrong is said in one sentence', async t => {
+  const wrong: readonly (readonly [RegExp, ...string[]])[] = [
+    [/the payload is no JSON/, 'job', 'add', 'mail', '{'],
+    [/whole number from 0 to 1000/, 'job', 'add', 'mail', '1', '--priority', '5000'],
+    [/there is no job "nobody"/, 'job', 'get', 'nobody'],
+    [/there is no state "odd", only/, 'job', 'list', '--state', 'odd'],
+    [/"concurrency" is 0/, 'queue', 'set', 'mail', '{"concurrency":0}'],
+    [/a pattern of cron/, 'schedule', 'put', 'x', '{"cron":"x","payload":1}'],
+    [/there is no schedule "x"/, 'schedule', 'remove', 'x'],
+  ];
+  for (const [sentence, command = '', ...words] of wrong) {
+    const { code, text } = await run(command, ...words);
+    t.is(code, 1, text);
+    t.regex(text, sentence);
+    t.is(text.trim().split('\n').length, 1, text);
+  }
+});

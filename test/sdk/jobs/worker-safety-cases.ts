@@ -1,0 +1,83 @@
+import assert from 'node:assert/strict';
+import { once } from 'node:events';
+import type { RequestListener } from 'node:http';
+import { json } from 'node:stream/consumers';
+import { setTimeout as wait } from 'node:timers/promises';
+import type { Said } from '../../../src/api/jobs/settle-request.ts';
+import type { JobDoor } from '../../../src/sdk/jobs/backend.ts';
+import { Queue, Worker } from '../../../src/sdk/jobs/index.ts';
+import { Heartbeats } from '../../../src/sdk/jobs/lease-renewer-handle.ts';
+import type { Case } from '../../fixtures/cases.ts';
+import { until } from '../../fixtures/until.ts';
+import { withMockGateway } from './mock-gateway.ts';
+
+/** Closes a worker that has claimed one job; returns the actions that it sent for the job. */
+async function closeWorker(maxAttempts: number, when: 'unstarted' | 'running'): Promise<string[]> {
+  const job = { id: 'a', token: 1, max_attempts: maxAttempts, lease_ms: 600_000, timeout_ms: null };
+  const actions: string[] = [];
+  const gateway: RequestListener = async (request, response) => {
+    const { jobs = [] } = (await json(request).catch(() => ({}))) as { jobs?: Said[] };
+    if (request.url === '/v1/jobs/settle') actions.push(...jobs.map(({ action }) => action));
+    const result = request.url === '/v1/jobs/claim' ? job : { accepted: true, standing: 'held' };
+    response.end(JSON.stringify({ jobs: [result] }));
+  };
+  await withMockGateway(gateway, async url => {
+    let hasStarted = false;
+    const worker = new Worker(url, 'q', (_, { signal }) => {
+      hasStarted = true;
+      return once(signal, 'abort');
+    });
+    if (when === 'running') await until('the handler', () => hasStarted);
+    await worker.close({ graceMs: 0 });
+    assert.equal(hasStarted, when === 'running');
+  });
+  return actions;
+}
+
+export const workerSafetyCases: readonly Case[] = [
+  {
+    title: 'close fails a started job with maxAttempts 1 instead of releasing it',
+    play: async () => assert.deepEqual(await closeWorker(1, 'running'), ['fail']),
+  },
+  {
+    title: 'close releases a job with maxAttempts 1 whose handler has not started',
+    play: async () => assert.deepEqual(await closeWorker(1, 'unstarted'), ['release']),
+  },
+  {
+    title: 'a write keeps its key and its unknown outcome when a retry is rejected',
+    play: async () => {
+      const keys: unknown[] = [];
+      const gateway: RequestListener = (request, response) => {
+        if (keys.push(request.headers['idempotency-key']) === 1) response.destroy();
+        else response.writeHead(507).end('{"code":"diskFull"}');
+      };
+      await withMockGateway(gateway, url =>
+        assert.rejects(new Queue(url, 'q').add('a', 1), { outcome: 'unknown' }),
+      );
+      assert.deepEqual(keys, [String(keys[0]), keys[0]]);
+    },
+  },
+  {
+    title: 'leases are renewed and the failure is reported when the thread cannot be created',
+    play: async () => {
+      const events: string[] = [];
+      const backend = {
+        // A function cannot be cloned, so the thread's constructor throws.
+        address: () => undefined,
+        standings: () => new Promise(() => undefined),
+        settle: async () => {
+          events.push('renewed');
+          return [{ accepted: true }];
+        },
+      };
+      const heartbeats = new Heartbeats(backend as unknown as JobDoor, {
+        onLost: () => events.push('lost'),
+        onThreadFailure: () => events.push('reported'),
+      });
+      heartbeats.begin([{ id: 'a', token: 1, leaseMs: 5000 }]);
+      for (let polls = 0; polls < 100 && events.length < 2; polls += 1) await wait(50);
+      await heartbeats.close();
+      assert.deepEqual(events, ['reported', 'renewed']);
+    },
+  },
+];

@@ -1,0 +1,47 @@
+import test from 'ava';
+import { HttpEvents } from '../../../src/sdk/jobs/http-events.ts';
+import { Queue } from '../../../src/sdk/jobs/index.ts';
+import { until } from '../../fixtures/until.ts';
+import { withMockGateway } from './mock-gateway.ts';
+import { workerSafetyCases } from './worker-safety-cases.ts';
+
+for (const { title, play } of workerSafetyCases)
+  test(title, t => t.notThrowsAsync(async () => play()));
+
+for (const stall of ['headers', 'body']) {
+  test(`every Queue call times out when the gateway stalls in the ${stall}`, t =>
+    withMockGateway(
+      (_, response) => stall === 'body' && response.write('{'),
+      async url => {
+        const queue = new Queue(url, 'q', { patienceMs: 200 });
+        const unlimited = new Queue(url, 'q', { patienceMs: Number.POSITIVE_INFINITY });
+        const writes = [queue.add('a', 1), queue.cancel('a'), queue.retry('a'), queue.pause()];
+        const reads = [queue.get('a'), queue.describe(), unlimited.finished('a', { waitMs: 10 })];
+        await Promise.all([
+          ...writes.map(call => t.throwsAsync(call, { code: 'outcomeUnknown' })),
+          ...reads.map(call => t.throwsAsync(call, { code: 'serverUnreachable' })),
+        ]);
+      },
+    ));
+}
+
+test('an event stream that goes silent is reported and resumed after its last event', async t => {
+  let resumedAfter: unknown;
+  await withMockGateway(
+    (request, response) => {
+      resumedAfter ??= request.headers['last-event-id'];
+      response.write('id:7\nevent:start\ndata:{}\n\n');
+    },
+    async url => {
+      const errors: Error[] = [];
+      const events = new HttpEvents(
+        url,
+        { heard: () => t.fail(), failed: error => errors.push(error) },
+        500,
+      );
+      t.teardown(() => events.close());
+      t.is(await until('a reconnect', () => resumedAfter), '7');
+      t.like(errors[0], { code: 'serverUnreachable' });
+    },
+  );
+});

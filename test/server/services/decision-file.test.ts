@@ -1,0 +1,54 @@
+import { existsSync, mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import test, { type ExecutionContext } from 'ava';
+import { DecisionFile, decisionPath } from '../../../src/server/services/decision-file.ts';
+import { ServicesOnLog } from '../../fixtures/services-on-log.ts';
+
+function newFolder(t: ExecutionContext): string {
+  const folder = mkdtempSync(join(tmpdir(), 'gossip-raft-decisions-'));
+  t.teardown(() => rmSync(folder, { recursive: true }));
+  return folder;
+}
+
+type Told = Readonly<Record<string, { readonly Leader: string | null }>>;
+
+/** What a server with that log writes. */
+async function written(path: string, log: ServicesOnLog): Promise<Told> {
+  const failed = (error: Error): never => {
+    throw error;
+  };
+  const options = { path, server: 'n0', state: () => log.services, written: () => undefined };
+  await new DecisionFile({ ...options, failed }).close();
+  return JSON.parse(readFileSync(path, 'utf8'));
+}
+
+test('decisions stand in the file under the same keys, whoever writes it and when', async t => {
+  const path = join(newFolder(t), 'log', 'decisions.json');
+  const log = new ServicesOnLog();
+  t.deepEqual(await written(path, log), {}, 'a whole file from the beginning');
+  log.hear(['n0']);
+  log.term = 2;
+  log.deploy(600);
+  const before = await written(path, log);
+  const [first] = Object.values(before);
+  t.is(Object.keys(before).length, 600);
+  t.like(first, { Term: 2, Command: { Type: 'Process' }, Chosen: 'n0', Leader: null });
+  // The new leader tells the log of itself a moment later; another server got a snapshot.
+  log.hear(['n0'], 'n2');
+  log.restart();
+  const after = await written(path, log);
+  t.deepEqual(Object.keys(after), Object.keys(before));
+  t.true(Object.values(after).every(({ Leader }) => Leader === 'n2'));
+  t.deepEqual(readdirSync(join(path, '..')), ['decisions.json'], 'nothing is left behind');
+});
+
+test('a folder holds a file for each server, and a file is that file', t => {
+  const folder = newFolder(t);
+  const file = join(folder, 'all.json');
+  writeFileSync(file, '{}');
+  t.true(existsSync(file));
+  t.is(decisionPath(folder, 'n1'), join(folder, 'n1.json'));
+  t.is(decisionPath(`${folder}/new/`, 'n1'), join(folder, 'new', 'n1.json'));
+  t.is(decisionPath(file, 'n1'), file);
+});

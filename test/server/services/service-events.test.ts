@@ -1,0 +1,69 @@
+import test from 'ava';
+import { sentenceFor } from '../../../src/common/events/messages.ts';
+import { serviceEvents } from '../../../src/server/services/service-events.ts';
+import { ServicesOnLog } from '../../fixtures/services-on-log.ts';
+
+/** What people are told of an entry. */
+function told(log: ServicesOnLog, run: () => void): readonly string[] {
+  const before = log.services;
+  run();
+  return serviceEvents(before, log.services).map(event => sentenceFor(event).text);
+}
+
+test('the life of a service is told in sentences, each thing once', t => {
+  const log = new ServicesOnLog();
+  t.deepEqual(
+    told(log, () => log.deploy()),
+    ['web waits for a server: no server runs services'],
+  );
+  t.deepEqual(
+    told(log, () => log.hear(['n0'])),
+    ['placed web on n0: it waits'],
+  );
+  t.deepEqual(
+    told(log, () => log.report('healthy')),
+    [],
+  );
+  t.deepEqual(
+    told(log, () => log.hear(['n0', 'n1'])),
+    [],
+  );
+  t.deepEqual(
+    told(log, () => log.drain('n0')),
+    ['moved web from n0 to n1: n0 drains'],
+  );
+  t.deepEqual(
+    told(log, () => log.report('healthy')),
+    [],
+  );
+  // The one at n0 ends, and has been told of; the one at n1 fails.
+  t.deepEqual(
+    told(log, () => log.report('ended', 'exit code 1\nTypeError')),
+    ['ended web on n1: exit code 1'],
+  );
+  log.wallMs += 2000;
+  t.deepEqual(
+    told(log, () => log.hear(['n0', 'n1'])),
+    ['started web again on n1: it had ended'],
+  );
+  log.wallMs += 60_000;
+  t.deepEqual(
+    told(log, () => log.hear(['n0'])),
+    [
+      'lost n1: its services go elsewhere',
+      'web waits for a server: n0: it drains; n1: nothing is heard of it',
+    ],
+  );
+});
+
+test('what is removed has ended when nothing of it runs any more', t => {
+  const log = new ServicesOnLog();
+  log.hear(['n0']);
+  log.deploy(2);
+  t.deepEqual(
+    told(log, () => log.remove()),
+    [],
+  );
+  const ended = told(log, () => log.report('ended'));
+  t.deepEqual(ended, Array(2).fill('ended web on n0: it is wanted no more'));
+});

@@ -1,0 +1,76 @@
+import { Metadata, type ServerDuplexStream } from '@grpc/grpc-js';
+import test, { type ExecutionContext } from 'ava';
+import type { NodeId } from '../../../src/consensus/state/types.ts';
+import { startGrpcServer } from '../../../src/transport/grpc/grpc-server.ts';
+import { ServerToServer } from '../../../src/transport/grpc/proto-definitions.ts';
+import { PeerLink } from '../../../src/transport/peer/peer-link.ts';
+import { clusterId, nodeId } from '../../consensus/fixtures.ts';
+import { freePorts } from '../../fixtures/free-ports.ts';
+import { until } from '../../fixtures/until.ts';
+
+const host = '127.0.0.1';
+
+/** A server that takes every stream and never says a word on it. */
+async function silentServer(t: ExecutionContext) {
+  const [port = 0] = await freePorts(1);
+  const open = new Set<unknown>();
+  const take = (call: ServerDuplexStream<never, never>): void => {
+    call.sendMetadata(new Metadata());
+    open.add(call);
+    for (const event of ['cancelled', 'error'] as const) call.on(event, () => open.delete(call));
+    call.resume();
+  };
+  const implementation = { Heartbeat: take, PullEntries: take, UpdatePosition: take } as never;
+  const service = { definition: ServerToServer.service, implementation };
+  const server = await startGrpcServer({ host, port }, [service]);
+  t.teardown(() => server.close());
+  return { server, open, place: { id: nodeId('n1'), host, port } };
+}
+
+function linkTo(
+  t: ExecutionContext,
+  place: { readonly id: NodeId; readonly host: string; readonly port: number },
+  silenceMs: number,
+): { readonly link: PeerLink; readonly connections: () => number } {
+  let connections = 0;
+  const listener = {
+    received: () => undefined,
+    connected: () => {
+      connections += 1;
+    },
+    disconnected: () => undefined,
+    connectionRefused: () => undefined,
+    foreign: () => undefined,
+    refused: () => undefined,
+  };
+  const gatekeeper = {
+    cluster: () => ({ clusterId, clusterName: 'test' }),
+    self: nodeId('n0'),
+    isMember: () => true,
+  };
+  const link = new PeerLink(place, gatekeeper, listener, silenceMs);
+  t.teardown(() => link.close());
+  return { link, connections: () => connections };
+}
+
+test('a peer that has moved is looked for where it is now, not where it was', async t => {
+  const [old, moved] = [await silentServer(t), await silentServer(t)];
+  // Whoever waits at a dead address is told by nobody.
+  const { link, connections } = linkTo(t, old.place, 3_600_000);
+  await until('the link', () => connections() === 1);
+  link.moveTo(moved.place);
+  await old.server.close();
+  await until('the link to the new place', () => connections() === 2);
+  t.true(moved.open.size > 0);
+});
+
+test('servers find each other past the proxy that leads out', async t => {
+  const { place } = await silentServer(t);
+  process.env['http_proxy'] = 'http://127.0.0.1:9';
+  t.teardown(() => {
+    delete process.env['http_proxy'];
+  });
+  const { connections } = linkTo(t, place, 3_600_000);
+  await until('the link', () => connections() === 1);
+  t.pass();
+});

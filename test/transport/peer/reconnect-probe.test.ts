@@ -1,0 +1,37 @@
+import test from 'ava';
+import type { Knock } from '../../../src/transport/grpc/tcp-probe.ts';
+import { HealWatch } from '../../../src/transport/peer/reconnect-probe.ts';
+import { until } from '../../fixtures/until.ts';
+
+/** What happens at a silent link whose machine answers so, one time after the other. */
+async function healedAfter(
+  t: { teardown(run: () => void): void },
+  answers: readonly Knock[],
+): Promise<number | undefined> {
+  let knocks = 0;
+  let healedAt: number | undefined;
+  const watch = new HealWatch({
+    place: () => ({ host: '127.0.0.1', port: 1 }),
+    silentAfterMs: 2,
+    healed: () => {
+      healedAt ??= knocks;
+    },
+    knock: () => {
+      knocks += 1;
+      return Promise.resolve(answers[knocks - 1] ?? 'refused');
+    },
+  });
+  t.teardown(() => watch.stop());
+  await until('all answers', () => knocks > answers.length);
+  return healedAt;
+}
+
+test('a link that was cut is opened anew as soon as its machine answers', async t => {
+  t.is(await healedAfter(t, ['silent', 'silent', 'open', 'open']), 3);
+  t.is(await healedAfter(t, ['unreachable', 'open']), 2);
+});
+
+test('a server that is only slow, or dead, keeps what it has', async t => {
+  t.is(await healedAfter(t, ['open', 'open', 'open']), undefined);
+  t.is(await healedAfter(t, ['refused', 'open', 'open']), undefined);
+});
