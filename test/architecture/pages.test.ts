@@ -1,7 +1,8 @@
 import { existsSync, readdirSync, readFileSync } from 'node:fs';
 import { basename, dirname, join } from 'node:path';
 import test from 'ava';
-import { floors, sourcesIn } from './house.ts';
+import { allowedImports } from './modules.ts';
+import { sourcesIn } from './sources.ts';
 
 /* What the pages say of the code is true: what they name is there, and called so. */
 
@@ -56,18 +57,11 @@ test('every file and folder that a page names is there', t => {
   }
 });
 
-test('the table of floors in the architecture is the one that the code keeps', t => {
-  const [, section = ''] = architecture.split('## Floors');
-  const [table = ''] = section.split('## ');
-  const told = [...table.matchAll(/^\| (\d) \| ([^|]+) \|/gm)].map(([, floor, rooms = '']) => [
-    Number(floor),
-    new Set([...rooms.matchAll(/`([^`]+)`/g)].map(([, room]) => room)),
-  ]);
-  const kept = floors.map((rooms, floor) => [
-    floor,
-    new Set(rooms.map(room => basename(room, '.ts'))),
-  ]);
-  t.deepEqual(told.toReversed(), kept);
+test('the architecture page has a table row for every module', t => {
+  const missing = Object.keys(allowedImports).filter(
+    name => !architecture.includes(`| \`${name}\` |`),
+  );
+  t.deepEqual(missing, []);
 });
 
 test('every file that the architecture calls by its bare name is there', t => {

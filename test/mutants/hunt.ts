@@ -1,4 +1,5 @@
-import { type Checker, checkersFor, isAlone } from './checkers.ts';
+import type { Checker } from './checker.ts';
+import { checkersFor, isAlone } from './checkers.ts';
 import type { Found, HuntResult } from './run-mutants.ts';
 
 /*

@@ -49,7 +49,7 @@ test('it lives by the rules of the house, and all that it says can be written an
     house.run('@biomejs/biome/bin/biome', 'check', '--error-on-warnings', ...written),
     undefined,
   );
-  const tests = ['test/architecture/tidy.test.ts', 'test/machines/runtime/*.property.test.ts'];
+  const tests = ['test/architecture/imports.test.ts', 'test/machines/runtime/*.property.test.ts'];
   t.is(house.run('ava/entrypoints/cli.mjs', ...tests), undefined);
 });
 

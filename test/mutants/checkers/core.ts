@@ -8,7 +8,7 @@ import { brokenCase } from '../../fixtures/cases.ts';
 import { factCases } from '../../transport/fact-cases.ts';
 import { checkPullStreams, checkTailBytes } from '../../transport/pull-streams.ts';
 import { checkStreamOwners } from '../../transport/stream-owners.ts';
-import type { Checker } from '../checkers.ts';
+import type { Checker } from '../checker.ts';
 
 /** The core and its transport. The cheap ones first. */
 export const checkers: readonly Checker[] = [

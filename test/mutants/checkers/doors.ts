@@ -8,7 +8,7 @@ import { workerSafetyCases } from '../../sdk/jobs/worker-safety-cases.ts';
 import { isolationCases } from '../../server/isolation-cases.ts';
 import { storedDataCases } from '../../server/stored-data-cases.ts';
 import { validationCases } from '../../server/validation-cases.ts';
-import type { Checker } from '../checkers.ts';
+import type { Checker } from '../checker.ts';
 import { checkHands } from '../hand-checks.ts';
 
 /** What people type, post and read. */

@@ -10,7 +10,7 @@ import { leaseKeeperCases } from '../../host/leases/lease-manager-cases.ts';
 import { levelCases } from '../../host/level-cases.ts';
 import { quotaManagerCases } from '../../host/quota-manager-cases.ts';
 import { agentCases } from '../../orchestrator/agent/agent-cases.ts';
-import type { Checker } from '../checkers.ts';
+import type { Checker } from '../checker.ts';
 
 /** What a server does beside the core. */
 export const checkers: readonly Checker[] = [

@@ -27,7 +27,7 @@ import {
   wrongOfRestart,
   wrongOfSilence,
 } from '../../machines/services/volumes-check.ts';
-import type { Checker } from '../checkers.ts';
+import type { Checker } from '../checker.ts';
 
 /** The machines, and their frame. */
 export const checkers: readonly Checker[] = [

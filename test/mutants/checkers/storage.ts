@@ -16,7 +16,7 @@ import { checkMetadataCrashes, checkMetadataFlips } from '../../storage/metadata
 import { checkRunningLog } from '../../storage/running-log.ts';
 import { checkSnapshotCrashes } from '../../storage/snapshot-crashes.ts';
 import { writeThroughCases } from '../../storage/write-through-cases.ts';
-import type { Checker } from '../checkers.ts';
+import type { Checker } from '../checker.ts';
 
 /** Files, and what is lost of them. The cheap ones first. */
 export const checkers: readonly Checker[] = [

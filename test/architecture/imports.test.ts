@@ -1,0 +1,109 @@
+import { dirname, join } from 'node:path';
+import test from 'ava';
+import ts from 'typescript';
+import { allowedImports } from './modules.ts';
+import { type Source, sourcesIn } from './sources.ts';
+
+type Import = { readonly from: string; readonly to: string; readonly isTypeOnly: boolean };
+
+const sources = sourcesIn('src');
+const imports = sources.flatMap(listImports);
+const internalImports = imports.filter(({ to }) => to.startsWith('src/'));
+
+const byName = (a: string, b: string): number => a.localeCompare(b);
+const moduleName = (path: string): string => path.split('/')[1] ?? '';
+const isIn = (path: string, directory: string): boolean => path.startsWith(`src/${directory}/`);
+const stripComments = (text: string): string => text.replaceAll(/\/\*[\s\S]*?\*\/|\/\/.*/g, '');
+
+function listImports({ path, text }: Source): Import[] {
+  const typeOnly = [...text.matchAll(/^(?:import|export) type (?:\{[^}]*\}|[\w* ]+) from /gm)].map(
+    match => match.index + match[0].length,
+  );
+  return ts.preProcessFile(text).importedFiles.map(({ fileName, pos }) => ({
+    from: path,
+    to: fileName.startsWith('.') ? join(dirname(path), fileName) : fileName,
+    isTypeOnly: typeOnly.includes(pos),
+  }));
+}
+
+/** Finds import cycles between groups of files. Files without a group are left out. */
+function findCycles(group: (path: string) => string | undefined): string[] {
+  const graph = new Map<string, Set<string>>();
+  for (const edge of internalImports) {
+    const [from, to] = [group(edge.from), group(edge.to)];
+    if (from && to && from !== to) graph.set(from, (graph.get(from) ?? new Set<string>()).add(to));
+  }
+  const cycles: string[] = [];
+  const visited = new Set<string>();
+  const visit = (node: string, path: readonly string[]): void => {
+    if (path.includes(node)) cycles.push([...path.slice(path.indexOf(node)), node].join(' > '));
+    if (visited.has(node)) return;
+    visited.add(node);
+    for (const next of graph.get(node) ?? []) visit(next, [...path, node]);
+  };
+  for (const node of graph.keys()) visit(node, []);
+  return cycles;
+}
+
+test('the import table lists exactly the modules in src', t => {
+  const modules = new Set(sources.map(({ path }) => moduleName(path)));
+  t.deepEqual([...modules].sort(byName), Object.keys(allowedImports).sort(byName));
+});
+
+test('each module imports only the modules that the import table allows', t => {
+  const violations = internalImports.filter(({ from, to, isTypeOnly }) => {
+    const { values = [], types = [] } = allowedImports[moduleName(from)] ?? {};
+    const allowed = ['common', moduleName(from), ...values, ...(isTypeOnly ? types : [])];
+    return !allowed.includes(moduleName(to));
+  });
+  t.deepEqual(violations, []);
+});
+
+test('modules have no import cycles', t => {
+  t.deepEqual(findCycles(moduleName), []);
+});
+
+test('the subdirectories of a module have no import cycles', t => {
+  // The topic directories of consensus are one algorithm over one Replica, so they count as one.
+  const subdirectory = (path: string): string | undefined =>
+    /^src\/[^/]+\/[^/]+\//.exec(path)?.[0].replace(/(?<=consensus\/)(?!state).*/, '*');
+  t.deepEqual(findCycles(subdirectory), []);
+});
+
+test('other modules use only the public API and the types of consensus', t => {
+  const publicFiles = [
+    'index',
+    'invariants',
+    'state/position',
+    'state/quorum',
+    'state/cluster-identity',
+    'state/incarnation',
+  ].map(name => `src/consensus/${name}.ts`);
+  const violations = internalImports
+    .filter(({ from, to }) => !isIn(from, 'consensus') && isIn(to, 'consensus'))
+    .filter(({ to, isTypeOnly }) => !isTypeOnly && !publicFiles.includes(to));
+  t.deepEqual(violations, []);
+});
+
+test('pure modules use no clock, randomness, asynchrony, I/O or packages', t => {
+  const isPure = (path: string): boolean =>
+    ['common/codec', 'common/collections', 'consensus', 'machines'].some(name => isIn(path, name));
+  const isImpure = ({ to, isTypeOnly }: Import): boolean =>
+    !to.startsWith('src/') || (isIn(to, 'common/platform') && !isTypeOnly);
+  t.deepEqual(imports.filter(({ from }) => isPure(from)).filter(isImpure), []);
+  const forbidden =
+    /\b(Math\.random|Date|setTimeout|setInterval|process\.|async |await |Promise|console\.)/;
+  for (const { path, text } of sources) {
+    if (isPure(path)) t.notRegex(stripComments(text), forbidden, path);
+  }
+});
+
+test('the host gets its clock, timers, randomness and I/O only by injection', t => {
+  const packages = imports.filter(({ from, to }) => isIn(from, 'host') && !to.startsWith('src/'));
+  t.deepEqual(packages, []);
+  const forbidden =
+    /\b(Math\.random|Date|performance|set(Timeout|Interval|Immediate)|queueMicrotask|process\.|console\.)/;
+  for (const { path, text } of sources) {
+    if (isIn(path, 'host')) t.notRegex(stripComments(text), forbidden, path);
+  }
+});
