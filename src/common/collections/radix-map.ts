@@ -1,5 +1,5 @@
-import type { MemoryCounter } from '../types.ts';
 import { assert } from '../assert.ts';
+import type { MemoryCounter } from '../types.ts';
 
 /** Children, or items, of a node. */
 const width = 64;

@@ -1,5 +1,6 @@
 import { brokenCase } from '../../fixtures/cases.ts';
 import { admissionCases } from '../../host/core/admission-cases.ts';
+import { quotaManagerCases } from '../../host/core/quota-manager-cases.ts';
 import { upgradingCases } from '../../host/core/upgrading-cases.ts';
 import { expiryCases } from '../../host/expiry-cases.ts';
 import { jobDispatcherCases } from '../../host/jobs/dispatcher-cases.ts';
@@ -8,7 +9,6 @@ import { leaseCheckpointCases } from '../../host/lease-checkpoint-cases.ts';
 import { leaseReadCases } from '../../host/lease-read-cases.ts';
 import { leaseKeeperCases } from '../../host/leases/lease-manager-cases.ts';
 import { levelCases } from '../../host/level-cases.ts';
-import { quotaManagerCases } from '../../host/quota-manager-cases.ts';
 import { agentCases } from '../../orchestrator/agent/agent-cases.ts';
 import type { Checker } from '../checker.ts';
 
