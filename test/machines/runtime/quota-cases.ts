@@ -151,13 +151,13 @@ export const quotaCases: readonly Case[] = [
       log.transact(only(log.completion('a', 10)), { key: 'key', fingerprint: '' });
       assert.deepEqual(memoryMetrics(log.state), {
         quotaBytes: 8_000_000,
-        usedBytes: 1_035_010,
+        usedBytes: 1_035_130,
         historyBytes: 1_000_000,
         idempotencyBytes: 59,
         jobsBytes: 19_342,
         journalBytes: 56,
         keysBytes: 335,
-        leasesBytes: 400,
+        leasesBytes: 520,
         schedulesBytes: 1510,
         servicesBytes: 12_364,
         sessionsBytes: 944,
