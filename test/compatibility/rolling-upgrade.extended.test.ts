@@ -1,0 +1,128 @@
+import { join } from 'node:path';
+import { pathToFileURL } from 'node:url';
+import type { ExecutionContext } from 'ava';
+import * as currentSdk from '../../src/client/index.ts';
+import { knownLevel } from '../../src/machines/transaction.ts';
+import { testUnless } from '../fixtures/prerequisites.ts';
+import { buildRelease, missingRelease } from '../fixtures/release-build.ts';
+import { TestCluster } from '../fixtures/test-cluster.ts';
+import { until } from '../fixtures/until.ts';
+import { Writers } from '../fixtures/writers.ts';
+import { RecordingClient, writeRound } from './scenario.ts';
+
+const releasedLevel = 3;
+
+/** Increments a key and reads it back in a loop. The SDK hides leader changes: no call may fail. */
+function startCounter(
+  t: ExecutionContext,
+  cluster: TestCluster,
+  sdk: typeof currentSdk,
+  key: string,
+) {
+  const client = sdk.connect({ config: join(cluster.folder, 'client.json') });
+  const keys = new sdk.TextKeys(client, { timeoutMs: 10_000 });
+  let count = 0;
+  let isStopped = false;
+  const running = t.notThrowsAsync(async () => {
+    while (!isStopped && cluster.isRunning) {
+      await keys.add(key, 1);
+      count += 1;
+      const value = await keys.get(key);
+      if (value !== String(count)) throw new Error(`${key} is ${value} after ${count} increments`);
+    }
+  });
+  const stop = async (): Promise<void> => {
+    isStopped = true;
+    await running;
+  };
+  t.teardown(() => client.close());
+  return { count: () => count, stop };
+}
+
+testUnless(missingRelease('0.3.0'))(
+  'a rolling upgrade from 0.3.0 under load stays available and loses no acknowledged write',
+  async t => {
+    const { main } = buildRelease('0.3.0');
+    const releasedSdk = await import(new URL('client.js', pathToFileURL(main)).href);
+    const limits = { snapshotIntervalBytes: 20_000 };
+    const cluster = await TestCluster.create(t, { timing: 'default', limits });
+    for (const id of cluster.ids) cluster.startServer(id, [], main);
+    cluster.startClient(main);
+    await cluster.reaches('GREEN');
+    const http = new RecordingClient(cluster);
+    await writeRound(http, 'before');
+
+    const writers = new Writers(cluster, 2);
+    const counters = [
+      startCounter(t, cluster, releasedSdk, 'released-sdk'),
+      startCounter(t, cluster, currentSdk, 'current-sdk'),
+    ];
+    // The upgrade waits in every intermediate state, so an outage cannot end with the next step.
+    const expectProgress = async (state: string): Promise<void> => {
+      const counts = () => [writers.ackedCount, ...counters.map(({ count }) => count())];
+      const before = counts();
+      await until(`progress of all clients while ${state}`, () =>
+        counts().every((count, index) => count >= (before[index] ?? 0) + 5),
+      );
+    };
+    const stop = async (id: string): Promise<void> => {
+      cluster.signal(id, 'SIGTERM');
+      t.is(await cluster.exitOf(id), 0, cluster.output(id));
+    };
+    const restart = async (id: string, program?: string): Promise<void> => {
+      await stop(id);
+      await expectProgress(`${id} is down`);
+      cluster.startServer(id, [], program);
+      await cluster.reaches('GREEN');
+      await expectProgress(`${id} is back`);
+    };
+    const lead = async (id: string, round: string): Promise<void> => {
+      await until(`${id} leads`, async () => {
+        await http.attempt('POST /v1/leader/transfer', { to: id });
+        return (await cluster.leader()) === id;
+      });
+      await expectProgress(`${id} leads`);
+      await writeRound(http, round);
+    };
+    const hasLevel = async (level: number): Promise<boolean> =>
+      (await cluster.view()).members.every(member => member.command_level === level);
+
+    await restart('n0');
+    await lead('n0', 'new-leader');
+    // Until the last server is upgraded, the release can still read what the new build wrote.
+    await restart('n0', main);
+    await restart('n0');
+    await restart('n1');
+    await lead('n2', 'old-leader');
+    t.true(await hasLevel(releasedLevel));
+    await restart('n2');
+    await until('the new feature level', () => hasLevel(knownLevel));
+    await writeRound(http, 'old-gateway');
+
+    await writers.stop();
+    await stop('client');
+    cluster.startClient();
+    await cluster.leader();
+    await writeRound(http, 'after');
+    for (const counter of counters) await counter.stop();
+
+    await writers.check(t);
+    const { commit_index: index } = await cluster.view();
+    const readAt = async (server: string) => {
+      const query = `consistency=local&server=${server}&minIndex=${index}&limit=1000`;
+      const { keys } = await http.send<{ keys: Record<string, unknown>[] }>(`GET /v1/kv?${query}`);
+      const { jobs } = await http.send<{ jobs: Record<string, unknown>[] }>(
+        `GET /v1/jobs?${query}`,
+      );
+      return {
+        keys: keys.map(({ key, value, version, lease }) => [key, value, version, lease]),
+        jobs: jobs.map(({ id, state, attempt }) => [id, state, attempt]),
+      };
+    };
+    const [first, ...others] = await Promise.all(cluster.ids.map(readAt));
+    // Each of the five rounds leaves 6 keys and 11 jobs.
+    t.is(first?.keys.length, 5 * 6 + counters.length);
+    t.is(first?.jobs.length, 5 * 11);
+    t.deepEqual(others, [first, first]);
+  },
+);
