@@ -54,7 +54,7 @@ test('each module imports only the modules that the import table allows', t => {
   const violations = internalImports.filter(({ from, to, isTypeOnly }) => {
     const { values = [], types = [] } = allowedImports[moduleName(from)] ?? {};
     const allowed = ['common', moduleName(from), ...values, ...(isTypeOnly ? types : [])];
-    return !allowed.includes(moduleName(to));
+    return !allowed.some(directory => isIn(to, directory));
   });
   t.deepEqual(violations, []);
 });

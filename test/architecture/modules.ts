@@ -1,5 +1,5 @@
 type AllowedImports = {
-  /** Modules from which anything may be imported. */
+  /** Modules, or subdirectories of modules, from which anything may be imported. */
   readonly values?: readonly string[];
   /** Modules from which only types may be imported. */
   readonly types?: readonly string[];
@@ -27,6 +27,7 @@ const libraries: Readonly<Record<string, AllowedImports>> = {
       'consensus',
       'config',
       'logging',
+      'orchestrator/spec',
     ],
   },
   orchestrator: { values: ['client', 'machines', 'config'] },

@@ -1,9 +1,9 @@
 import { z } from 'zod';
 import { unitsMax } from '../../machines/services/unit.ts';
+import { absolutePath, composeName } from '../spec/field-rules.ts';
 import { ignored, keys, refused, supported } from './keys.ts';
-import { composeName, listed, named } from './names.ts';
+import { listed, named } from './names.ts';
 import { serviceKeys } from './service-keys.ts';
-import { absolutePath } from './volumes.ts';
 
 const ownMaking = 'it is as the engine makes it';
 const volumeKeys = keys({

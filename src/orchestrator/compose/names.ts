@@ -1,13 +1,5 @@
 import { z } from 'zod';
-import { nameMaxBytes } from '../../machines/services/unit.ts';
-
-const nameRule = `expected a name of letters, digits, "-", "_" and ".", of at most ${nameMaxBytes}`;
-
-/** Of deployments, services, networks and volumes: one that engines, hosts and paths can have. */
-export const composeName = z
-  .string({ error: nameRule })
-  .regex(/^[A-Za-z0-9][\w.-]*$/, { error: nameRule })
-  .max(nameMaxBytes, { error: nameRule });
+import { composeName } from '../spec/field-rules.ts';
 
 /** Members by their names. */
 export const named = <Shape extends z.ZodType>(shape: Shape, error: string) =>

@@ -1,9 +1,8 @@
+import { decidingNames } from '../spec/field-rules.ts';
 import type { ComposeDocument } from './document-keys.ts';
 import type { NamedService } from './groups.ts';
 import type { Refuse } from './references.ts';
 
-/** They decide which program runs, or what runs in it. */
-export const decidingNames = /^(?:PATH|NODE_OPTIONS|BASH_ENV|ENV|LD_.*|DYLD_.*)$/;
 const ofContainers = [
   ...(['image', 'volumes', 'networks', 'tmpfs', 'secrets', 'configs'] as const),
   ...(['user', 'read_only', 'init'] as const),

@@ -1,6 +1,7 @@
 import { constants } from 'node:os';
 import { z } from 'zod';
 import { whole } from '../../common/errors/validation-message.ts';
+import { absolutePath } from '../spec/field-rules.ts';
 import { commandWords } from './command.ts';
 import { deployKeys, replicas } from './deploy-keys.ts';
 import { healthcheck } from './health.ts';
@@ -9,7 +10,7 @@ import { texts, variables } from './lists.ts';
 import { listed } from './names.ts';
 import { exposedPorts, publishedPorts } from './ports.ts';
 import { cpus, duration, memory } from './quantities.ts';
-import { absolutePath, mounts, usedFiles } from './volumes.ts';
+import { mounts, usedFiles } from './volumes.ts';
 
 const flag = z.boolean({ error: 'expected true or false' });
 const line = z.string({ error: 'expected a text' }).min(1, { error: 'expected a text' });

@@ -1,26 +1,7 @@
-import { posix } from 'node:path';
 import { z } from 'zod';
+import { absolutePath, holdsEngine } from '../spec/field-rules.ts';
 import { ignored, keys, supported } from './keys.ts';
 import { longForms } from './lists.ts';
-
-const pathError = 'expected an absolute path without ".."';
-export const absolutePath = z
-  .string({ error: pathError })
-  .refine(path => path.startsWith('/') && !path.split('/').includes('..') && !path.includes('\0'), {
-    error: pathError,
-  });
-
-/** Whoever reaches them rules the server; a folder above them holds them. */
-const enginePaths = [
-  '/var/run/docker.sock',
-  '/run/docker.sock',
-  '/run/podman/podman.sock',
-  '/run/containerd/containerd.sock',
-];
-export const holdsEngine = (path: string): boolean => {
-  const folder = posix.normalize(`${path}/`);
-  return /\.sock\/$/.test(folder) || enginePaths.some(one => `${one}/`.startsWith(folder));
-};
 
 const shortPattern = /^(?<source>[^:]+):(?<target>[^:]+)(?::(?<flags>[^:]*))?$/;
 

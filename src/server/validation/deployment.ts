@@ -2,7 +2,7 @@ import { textOf } from '../../common/codec/byte-string.ts';
 import type { QueryFields } from '../../machines/runtime/registry.ts';
 import { addressesMax } from '../../machines/services/instance.ts';
 import type { Unit } from '../../machines/services/unit.ts';
-import { composeName } from '../../orchestrator/compose/names.ts';
+import { composeName } from '../../orchestrator/spec/field-rules.ts';
 import { type ServiceWork, unitWorkShape } from '../../orchestrator/spec/unit-spec.ts';
 import { invalidValue, type Violation, validateEach, validateJson } from './fields.ts';
 import { validateRuntime } from './service.ts';

@@ -1,6 +1,5 @@
 import { constants } from 'node:os';
-import { decidingNames } from '../../orchestrator/compose/processes.ts';
-import { absolutePath, holdsEngine } from '../../orchestrator/compose/volumes.ts';
+import { absolutePath, decidingNames, holdsEngine } from '../../orchestrator/spec/field-rules.ts';
 import type { ServiceWork } from '../../orchestrator/spec/unit-spec.ts';
 import { invalidValue, type Violation, validateEach } from './fields.ts';
 
