@@ -1,21 +1,21 @@
 import { cutText } from '../../common/codec/byte-string.ts';
 
-/** Where an entry stands in the log, and when it is. */
+/** The log position and time at which a transaction is applied. */
 export type Moment = {
   readonly term: number;
   readonly index: number;
-  /** Place of the transaction among those of its entry. */
+  /** Index of the transaction within its log entry. */
   readonly item: number;
-  /** By the clock of the log, which stands still between leaders: delays count by it. */
+  /** Log time, which does not advance while there is no leader. Use it for delays and deadlines. */
   readonly nowMs: number;
-  /** What the leader believed that people's clocks show: for dates, and for people. */
+  /** The leader's wall-clock time. Use it for calendar dates and for display. */
   readonly wallMs: number;
 };
 
-/** The states of all machines, each under its machine's name. */
+/** The state of every state machine, keyed by machine name. */
 export type States = Readonly<Record<string, object>>;
 
-/** The place of one machine's state among those of all machines. */
+/** A typed key for one machine's state in `States`, with a factory for its initial state. */
 export type Slot<State extends object = object, Name extends string = string> = {
   readonly name: Name;
   readonly create: () => State;
@@ -23,33 +23,35 @@ export type Slot<State extends object = object, Name extends string = string> = 
 
 export const reasonMaxBytes = 300;
 
-/** An operation cannot be done: then its whole transaction has no effect. Part of an answer. */
+/**
+ * Thrown by an operation to roll back its transaction. The reason is returned to the client and is
+ * replicated state, so changing it requires a new feature level.
+ */
 export class Aborted extends Error {
   override readonly name = 'Aborted';
-  /** A word for programs, such as `lockHeld`, and what there is to say beside it. */
+  /** An error code such as `lockHeld`, optionally followed by details. */
   readonly reason: string;
 
   constructor(reason: string) {
     super(reason);
-    // It is remembered with the answer.
+    // The reason is cached with the result for retries, so its size must be bounded.
     this.reason = cutText(reason, reasonMaxBytes);
   }
 }
 
-/** Values that one transaction may return: its answer is remembered for retries. */
+/** Limit on the user data that one transaction returns, because results are cached for retries. */
 const answerMaxBytes = 64 * 1024;
 
 /**
- * What a transaction has made so far: kept as a whole, or forgotten as a whole.
+ * The uncommitted changes of one transaction, which are committed or discarded atomically.
  *
- * A state is a value that is never changed but replaced, so that what is forgotten leaves nothing
- * behind. Parts of it may be tables, which are changed where they stand: that is put off to the end
- * with `finally`, when nothing can go wrong any more; or it is done at once, so that the operations
- * behind it see it, and `ifAborted` says how it is undone.
+ * States are immutable values, so discarding them needs no cleanup. A state may also contain
+ * mutable tables. Either defer a mutation with `onCommit`, or perform it immediately, so that later
+ * operations see it, and register an undo action with `onAbort`.
  */
 export class Draft {
   readonly at: Moment;
-  /** Whether all comparisons hold: known before the first operation is applied. */
+  /** Whether all of the transaction's conditions hold. Set before the first operation runs. */
   succeeded = true;
   readonly #before: States;
   readonly #leaseEnded: (draft: Draft, lease: number) => void;
@@ -74,7 +76,7 @@ export class Draft {
     this.#leaseEnded = leaseEnded;
   }
 
-  /** The state as the transaction has made it so far. */
+  /** Returns a machine's state, including this transaction's changes so far. */
   get<State extends object>({ name }: Slot<State>): State {
     return (this.#states ?? this.#before)[name] as State;
   }
@@ -84,7 +86,7 @@ export class Draft {
     return this.#states ?? this.#before;
   }
 
-  /** The state as the transaction found it. */
+  /** Returns a machine's state as of the start of the transaction. */
   before<State extends object>({ name }: Slot<State>): State {
     return this.#before[name] as State;
   }
@@ -94,7 +96,7 @@ export class Draft {
     this.#states[name] = state;
   }
 
-  /** What a machine wants to remember until the transaction ends; made when first asked for. */
+  /** Returns a machine's scratch data for this transaction, creating it on first use. */
   notes<Notes extends object>({ name }: Slot, create: (draft: Draft) => Notes): Notes {
     const known = this.#notes?.[name];
     if (known !== undefined) return known as Notes;
@@ -104,19 +106,19 @@ export class Draft {
     return notes;
   }
 
-  /** Runs when everything has passed, in the order of the calls: for what cannot be undone. */
+  /** Defers an irreversible action until commit. Actions run in registration order. */
   finally(run: (draft: Draft) => void): void {
     if (this.#last === undefined) this.#last = [run];
     else this.#last.push(run);
   }
 
-  /** Runs when nothing comes of the transaction, the last one first: undoes what was done. */
+  /** Registers an undo action. If the transaction aborts, the actions run in reverse order. */
   ifAborted(run: () => void): void {
     this.#undoing ??= [];
     this.#undoing.push(run);
   }
 
-  /** Ends the transaction without effect unless it holds. */
+  /** Aborts the transaction with `reason` unless the condition holds. */
   demand(holds: boolean, reason: string): void {
     if (!holds) throw new Aborted(reason);
   }
@@ -126,7 +128,7 @@ export class Draft {
     this.#quotaCheck?.(this);
   }
 
-  /** The answer carries so many bytes of people's values. */
+  /** Counts user data towards the result size limit, and aborts if the limit is exceeded. */
   carry(sizeBytes: number): void {
     this.#answerBytes += sizeBytes;
     this.demand(this.#answerBytes <= answerMaxBytes, 'answerTooLarge');
@@ -136,23 +138,23 @@ export class Draft {
     return this.#answerBytes;
   }
 
-  /** Greater than all before it, in this cluster and in that which it was restored from. */
+  /** Returns a new fencing token. Tokens increase strictly, even across a restore from backup. */
   nextToken(): number {
     this.#token += 1;
     return this.#token;
   }
 
-  /** A lease is over: whatever hangs on it, in any machine, goes with it. */
+  /** Notifies every machine that a lease has ended, so that it deletes the attached data. */
   endLease(lease: number): void {
     this.#leaseEnded(this, lease);
   }
 
-  /** Nothing of the transaction has happened. */
+  /** Rolls back the transaction's in-place mutations. */
   abort(): void {
     for (const undo of this.#undoing?.reverse() ?? []) undo();
   }
 
-  /** What the transaction has made. From here on it has happened. */
+  /** Runs the deferred actions and returns the new states. The transaction can no longer abort. */
   commit(): { readonly states: States; readonly token: number } {
     for (const run of this.#last ?? []) run(this);
     return { states: this.#states ?? this.#before, token: this.#token };

@@ -17,27 +17,27 @@ export const lockNameMaxLength = 256;
 export const typeMaxLength = 256;
 /** The characters that an HTTP header value can carry. */
 export const inHeader = /^[\t\x20-\x7e\x80-\xff]+$/;
-/** The last millisecond of the year 9999: later dates have no usual writing. */
+/** The last millisecond of the year 9999. RFC 3339 cannot represent later dates. */
 export const dateMaxMs = 253_402_300_799_999;
-/** In paths and in objects of programs they stand for something else. */
+/** Names with a special meaning in URL paths or JavaScript objects. */
 const misleadingNames: ReadonlySet<string> = new Set(['.', '..', '__proto__']);
-/** What the paths of other requests have in the place of an id. */
+/** IDs that would collide with a fixed HTTP route. */
 const takenIds: ReadonlySet<string> = new Set(['events']);
 
 export function problemOfText(text: string, maxBytes: number): string | undefined {
   if (text === '') return 'expected a name';
   if (Buffer.byteLength(text) > maxBytes) return `expected at most ${maxBytes} bytes`;
-  if (!text.isWellFormed()) return 'which has half a character in it';
-  return /\p{Cc}/u.test(text) ? 'which has a control character in it' : undefined;
+  if (!text.isWellFormed()) return 'which contains an unpaired surrogate';
+  return /\p{Cc}/u.test(text) ? 'which contains a control character' : undefined;
 }
 
 export function problemOfName(name: string, maxBytes: number): string | undefined {
-  if (name.includes('/')) return 'which has a slash in it: paths could not name it';
-  if (misleadingNames.has(name)) return 'which means something else in paths and programs';
+  if (name.includes('/')) return 'which contains a slash and so cannot be used in a URL path';
+  if (misleadingNames.has(name)) return 'which is reserved in URL paths or JavaScript objects';
   return problemOfText(name, maxBytes);
 }
 
-/** Whether it is one that only the cluster gives, or that no path could name. */
+/** Whether a job ID looks like a generated one (`j-17`) or collides with an HTTP route. */
 export const isReservedId = (id: string): boolean =>
   numberOfId(id) !== undefined || takenIds.has(id);
 

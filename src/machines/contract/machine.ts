@@ -2,26 +2,26 @@ import type { FieldShapes, Shape, ValuesOf } from '../../common/codec/codec.ts';
 import type { Draft, Moment, Slot } from './draft.ts';
 
 /*
- * What stands on the log is made of machines: keys, leases, the journal of posted objects. Each is
- * a value of this contract and one line in `machines.ts`; to leave a part of it out is a compile
- * error. docs/adding-a-machine.md walks through one.
+ * The contract that every state machine implements (keys, leases, journal, jobs and so on).
+ * Machines are registered in `runtime/built-in.ts`. See docs/guides/custom-state-machines.md for an
+ * example.
  */
 
-/** One kind of write. The same on every server: it knows the draft, the operation and no more. */
+/** Defines a write operation. It must be deterministic: it may use only the draft and its input. */
 export type OperationRule<Takes extends FieldShapes, Gives extends FieldShapes> = {
-  /** Its number in log entries, for ever. */
+  /** Identifies the operation in log entries. Must never change. */
   readonly code: number;
-  /** The level from which on servers know it; that of its machine when it is left out. */
+  /** The feature level that introduced the operation. Defaults to the machine's level. */
   readonly since?: number;
   readonly takes: Takes;
   readonly gives: Gives;
-  /** Throws Aborted when it cannot be done. */
+  /** Applies the operation. Throws `Aborted` to roll back the transaction. */
   apply(draft: Draft, operation: ValuesOf<Takes>): ValuesOf<Gives>;
-  /** A line for people, as it stands in logs.txt. */
+  /** Formats the operation as a line of logs.txt. */
   text(operation: ValuesOf<Takes>): string;
 };
 
-/** One kind of comparison in front of a transaction. */
+/** Defines a condition that a transaction can test to choose its success or failure branch. */
 export type ConditionRule<Takes extends FieldShapes> = {
   readonly code: number;
   readonly since?: number;
@@ -29,24 +29,24 @@ export type ConditionRule<Takes extends FieldShapes> = {
   holds(draft: Draft, condition: ValuesOf<Takes>): boolean;
 };
 
-/** What a query may know beside the state. */
+/** Time and lease information available to a query in addition to the state. */
 export type QueryView = {
-  /** By the clock of the log. */
+  /** The current log time. */
   readonly nowMs: number;
-  /** What the leader believes that people's clocks show; at another server, at its last command. */
+  /** The leader's wall-clock time. On a follower, the time of the last applied command. */
   readonly wallMs: number;
-  /** What a lease has left; undefined at a server that does not lead and so cannot know. */
+  /** Returns a lease's remaining TTL. Undefined on a follower: only the leader tracks deadlines. */
   leaseRemainingMs(lease: number): number | undefined;
 };
 
-/** Not there yet, no longer there, or more than may be looked at in one go. */
+/** The data does not exist yet, has been compacted (`forgotten`), or is too large to scan. */
 export type QueryRefusal = 'future' | 'forgotten' | 'tooLarge';
 
-/** Why a query has no answer. */
+/** Thrown when a query cannot be served. */
 export class QueryRefused extends Error {
   override readonly name = 'QueryRefused';
   readonly reason: QueryRefusal;
-  /** The oldest place that is left, of what is no longer there. */
+  /** For compacted data, the oldest revision or cursor that is still available. */
   readonly oldest: number | undefined;
 
   constructor(reason: QueryRefusal, detail: string, oldest?: number) {
@@ -56,51 +56,54 @@ export class QueryRefused extends Error {
   }
 }
 
-/** One kind of read. It sees one state and changes nothing. */
+/** Defines a read-only query on one machine's state. */
 export type QueryRule<State, Takes extends FieldShapes, Gives extends FieldShapes> = {
   readonly takes: Takes;
   readonly gives: Gives;
-  /** A line for people; its name is told when it is left out. */
+  /** Formats the query for logging. Defaults to the query's name. */
   text?(query: ValuesOf<Takes>): string;
-  /** Throws QueryRefused. Left out where the host answers, from files or from what it leads by. */
+  /**
+   * Runs the query; may throw `QueryRefused`. Omitted for queries that the host serves itself, from
+   * files or from leader-only state.
+   */
   answer?(state: State, query: ValuesOf<Takes>, view: QueryView): ValuesOf<Gives>;
 };
 
-/** What becomes due by the clock of the log, and when. */
+/** Defines a machine's timers: work that becomes due as log time advances. */
 export type DueRule<State> = {
   /**
-   * Log time of the next thing; undefined when there is none. `clock` shows log time and wall time
-   * at one moment: so what is due at a date is due in log time, too.
+   * Returns the log time of the next timer, or undefined if there is none. `clock` gives the log
+   * time and wall time of one instant, for converting calendar dates to log time.
    */
   nextMs(state: State, clock: Pick<Moment, 'nowMs' | 'wallMs'>): number | undefined;
-  /** Makes happen what is due at the draft's moment, at most `limit` things; tells how many. */
+  /** Fires at most `limit` timers that are due at the draft's time. Returns how many fired. */
   end(draft: Draft, limit: number): number;
 };
 
-/** How one part of a state stands in snapshots: as rows, in an order that restoring needs. */
+/** Defines how one property of a state is stored in snapshots, as an ordered sequence of rows. */
 export type PartRule<Value> = {
   readonly row: Shape<unknown>;
-  /** Takes hold of the part as it is now, in O(1); the rows may be read at any time later. */
+  /** Captures the current value in O(1). Later changes must not affect the returned rows. */
   capture(value: Value): Iterable<unknown>;
   restore(rows: readonly unknown[]): Value;
 };
 
-/** A part that follows from the others and is in no snapshot. */
+/** Defines a state property that is recomputed on restore instead of being stored in snapshots. */
 export type DerivedRule<State, Value> = {
-  /** Called when all parts that are kept are there, in the order of the declarations. */
+  /** Called after all persisted properties have been restored, in declaration order. */
   derive(state: State): Value;
 };
 
-/** Changes of a state, for whoever watches it. Places are whole numbers that only grow. */
+/** Defines a machine's change feed for watches. Cursors are increasing integers. */
 export type ChangesRule<State, Takes extends FieldShapes, Gives extends FieldShapes> = {
-  /** What a watcher wants to be told of. */
+  /** The fields of a watcher's filter. */
   readonly takes: Takes;
   readonly gives: Gives;
-  /** Everything up to here has happened. */
+  /** Returns the cursor of the latest change. */
   place(state: State): number;
   /**
-   * The changes behind a place that a watcher wants, whole places only, and the place up to which
-   * they reach; about `maxBytes` of them. Throws QueryRefused for what is no longer kept.
+   * Returns about `maxBytes` of matching changes after a cursor, and the last cursor they cover.
+   * Changes that share a cursor are never split. Throws `QueryRefused` if they were compacted.
    */
   after(
     state: State,
@@ -114,26 +117,29 @@ type Operations = Readonly<Record<string, OperationRule<FieldShapes, FieldShapes
 type Conditions = Readonly<Record<string, ConditionRule<FieldShapes>>>;
 type QueryRulesOf<State> = Readonly<Record<string, QueryRule<State, FieldShapes, FieldShapes>>>;
 
-/** Everything that a machine has to say. */
+/** The complete definition of a state machine. */
 export type MachineRules<State extends object> = {
-  /** Its number in log entries and snapshots, for ever. */
+  /** Identifies the machine in log entries and snapshots. Must never change. */
   readonly code: number;
-  /** The level of the command set from which on servers know it. */
+  /** The feature level that introduced the machine. */
   readonly since: number;
   readonly operations: Operations;
   readonly conditions: Conditions;
   readonly queries: QueryRulesOf<State>;
   readonly due: DueRule<State>;
-  /** A lease has ended: what hung on it goes. */
+  /** Deletes the data attached to a lease that has expired or been revoked. */
   leaseEnded(draft: Draft, lease: number): void;
-  /** Every part of the state: one that is left out would be lost at the next restart. */
+  /**
+   * How to snapshot each state property. All are required, because an omitted one would be lost on
+   * restart. The keys are written into snapshots and must never be renamed.
+   */
   readonly parts: {
     readonly [Part in keyof State]-?: PartRule<State[Part]> | DerivedRule<State, State[Part]>;
   };
   readonly changes: ChangesRule<State, FieldShapes, FieldShapes> | undefined;
   /**
-   * The state as a cluster begins with it that was restored from a backup: whatever numbers it has
-   * given out, the next ones lie beyond the floor, for the old cluster may have gone on.
+   * Returns the initial state of a cluster restored from a backup. New IDs and revisions must
+   * exceed `floor`, because the original cluster may have issued more after the backup.
    */
   raised(state: State, floor: number): State;
   /**
@@ -141,14 +147,14 @@ export type MachineRules<State extends object> = {
    * the state, and must be equal on all replicas (see memory-estimate.ts).
    */
   memoryBytes(state: State): number;
-  /** Numbers for people and dashboards. */
+  /** Returns gauges for status output and monitoring. */
   figures(state: State): Readonly<Record<string, number>>;
 };
 
-/** A machine as the others see it: its types are its own affair. */
+/** A state machine with its specific types erased, as the runtime sees it. */
 export type Machine = MachineRules<object> & { readonly slot: Slot; readonly name: string };
 
-/** A machine whose state has this place. */
+/** Defines a state machine whose state is stored under `slot`. */
 export const machine = <
   State extends object,
   Name extends string,
@@ -162,7 +168,7 @@ export const machine = <
   name: slot.name,
 });
 
-/* These three only let the compiler find out the types of the fields. */
+/* These identity functions exist only so that TypeScript infers the field types. */
 
 export const operation = <Takes extends FieldShapes, Gives extends FieldShapes>(
   rule: OperationRule<Takes, Gives>,
@@ -180,20 +186,20 @@ export const changesOf = <State, Takes extends FieldShapes, Gives extends FieldS
   rule: ChangesRule<State, Takes, Gives>,
 ): ChangesRule<State, Takes, Gives> => rule;
 
-/** For machines in which nothing ever becomes due. */
+/** The `due` rule of a machine that has no timers. */
 export const nothingDue: DueRule<object> = { nextMs: () => undefined, end: () => 0 };
 
-/** For machines in which nothing hangs on a lease. */
+/** The `leaseEnded` hook of a machine that attaches no data to leases. */
 export const noLeases = (): void => undefined;
 
-/** A part that stands in snapshots as rows of this shape. */
+/** Declares a state property that is stored in snapshots as rows. */
 export const kept = <Value, Row>(rule: {
   readonly row: Shape<Row>;
   readonly capture: (value: Value) => Iterable<Row>;
   readonly restore: (rows: readonly Row[]) => Value;
 }): PartRule<Value> => rule as PartRule<Value>;
 
-/** A part that is a single row. */
+/** Declares a state property that is stored in snapshots as a single row. */
 export const keptAsOne = <Value>(row: Shape<Value>, missing: Value): PartRule<Value> =>
   kept({
     row,
@@ -201,7 +207,7 @@ export const keptAsOne = <Value>(row: Shape<Value>, missing: Value): PartRule<Va
     restore: rows => rows.at(-1) ?? missing,
   });
 
-/** A part that follows from the others. */
+/** Declares a state property that is recomputed from the others on restore. */
 export const derived = <State, Value>(
   derive: (state: State) => Value,
 ): DerivedRule<State, Value> => ({ derive });

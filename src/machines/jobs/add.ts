@@ -37,35 +37,37 @@ import { cancel } from './lifecycle.ts';
 import type { Configured } from './settings.ts';
 import { type JobsState, jobsSlot, replaceJob } from './state.ts';
 
-/** Jobs that are added together. */
+/** Maximum number of jobs in one `add` operation. */
 export const jobsPerAddMax = 10_000;
 
-/** A job as somebody wants it. */
+/** A job as submitted by a client. */
 export const newJobShape = fields({
   name: optional(jobId),
   queue: queueName,
   type: queueName,
-  /** Empty: that of all who name none. */
+  /** The fairness group. Empty for ungrouped jobs. */
   group: text({ max: nameMaxBytes }),
   payload: byteString({ min: 1, max: payloadMaxBytes }),
   priority: optional(count({ max: priorityMax })),
-  /** It waits so long first; or until a date, for one of the two is 0. */
+  /** Delay before the job becomes ready. Mutually exclusive with `startsAtMs`; 0 means unset. */
   delayMs: count({ max: spanMaxMs }),
   startsAtMs: count(),
-  /** Nobody wants it any more then, unless a worker has it. */
+  /** The job expires after this time, unless a worker is running it. */
   ttlMs: optional(span),
   rules: optional(rulesGivenShape),
-  /** It begins when all of these are done: jobs that are there, or stand before it here. */
+  /** Parent jobs that must finish first. They must exist or come earlier in the same batch. */
   after: optional(
     fields({ ids: list(jobId, { max: parentsMax }), ifDead: word('wait', 'cancel', 'run') }),
   ),
 });
 export type NewJob = ValueOf<typeof newJobShape>;
 
-/** What has become of one of them; a duplicate was there already, under its name. */
+/**
+ * The result for one submitted job. `isDuplicate` means that a job with its name already existed.
+ */
 const addedShape = fields({ number: count(), state: stateShape, isDuplicate: flag });
 
-/** All of them or none. */
+/** Adds a batch of jobs atomically. */
 export const add = operation({
   code: 1,
   takes: { jobs: list(newJobShape, { max: jobsPerAddMax }) },
@@ -85,17 +87,17 @@ function addOne(draft: Draft, wanted: NewJob, place: number): ValueOf<typeof add
 const jobText = ({ queue, type, name }: NewJob): string =>
   quoted([queue, type, ...(name === undefined ? [] : [name])].join('/'));
 
-/** The job that has the name; undefined when it is free. */
+/** Returns the existing job with the same name, if any. Aborts if its content differs. */
 function named(draft: Draft, { name = '', queue, type, payload }: NewJob, place: number) {
   draft.demand(numberOfId(name) === undefined, 'reservedId');
   const known = draft.get(jobsSlot).table.find(name);
   const isSame = known?.queue === queue && known.type === type && known.payload === payload;
-  // Whoever sends many wants to know which one it is.
+  // The index identifies the conflicting job within the batch.
   if (known !== undefined && !isSame) throw new Aborted(`idConflict ${place}`);
   return known;
 }
 
-/** Its number; `place` is that among those which came with it. Throws Aborted. */
+/** Adds a job and returns its number. `index` is its index in the batch. May throw `Aborted`. */
 export function addJob(draft: Draft, wanted: NewJob, place = 0): number {
   const number = draft.nextToken();
   insert(draft, number, wanted, place);
@@ -118,7 +120,7 @@ function insert(draft: Draft, number: number, wanted: NewJob, place: number): vo
   if (isLost) cancel(draft, job);
 }
 
-/** Jobs of the queue that are not at rest. */
+/** Counts the queue's jobs that are not in a terminal state. */
 function countLive({ table }: JobsState, queue: string): number {
   const lines = table.queue(queue);
   if (lines === undefined) return 0;
@@ -159,7 +161,9 @@ function newJob(
   };
 }
 
-/** For which jobs it waits. Throws when there is no such job, the new one itself included. */
+/**
+ * Resolves the job's parents. Aborts if one does not exist, which also rules out self-reference.
+ */
 function flowOf(
   draft: Draft,
   { after, delayMs, startsAtMs }: NewJob,
@@ -182,7 +186,7 @@ function flowOf(
   return { parents, open, ifDead };
 }
 
-/** It is at rest, and nothing has come of it. */
+/** Whether the job has ended without success. */
 function hasFailed({ table }: JobsState, number: number): boolean {
   const job = table.get(number);
   return job !== undefined && isAtRest(job) && job.state !== 'done';

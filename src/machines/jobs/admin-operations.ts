@@ -9,17 +9,17 @@ import { cancel, makeReady, remove, tryAnew } from './lifecycle.ts';
 import type { JobPlace } from './queue-index.ts';
 import { type JobsState, jobsSlot } from './state.ts';
 
-/** Jobs that one operation steers; somebody who wants more asks again. */
+/** Maximum number of jobs that one admin operation handles. Clients paginate beyond that. */
 export const jobsPerSteerMax = 1000;
 
 /**
- * What people want of jobs: `retry` begins anew with one that has come to nothing, `promote` waits
- * no longer, `remove` forgets what is at rest.
+ * Admin actions on jobs. `retry` requeues a job that ended without success, `promote` skips a delay
+ * or backoff, and `remove` deletes a job in a terminal state.
  */
 export const steeringShape = word('cancel', 'retry', 'promote', 'remove');
 export type Steering = ValueOf<typeof steeringShape>;
 
-/** Whether it can be done with a job as it is. */
+/** For each action, whether the job's current state allows it. */
 export const isFit: Readonly<Record<Steering, (job: Pick<JobRecord, 'state'>) => boolean>> = {
   cancel: job => !isAtRest(job),
   retry: job => isAtRest(job) && job.state !== 'done',
@@ -33,20 +33,20 @@ const carryOut: Readonly<Record<Steering, (draft: Draft, job: JobRecord) => void
   remove,
 };
 
-/** What others still have to read the result of stays. */
+/** Like `isActionAllowed`, but also forbids removing a job whose children still need its result. */
 const fitFor =
   (action: Steering, table: JobTable) =>
   (job: JobRecord): boolean =>
     isFit[action](job) && (action !== 'remove' || table.childrenOf(job.number) === undefined);
 
 const outcomeShape = fields({
-  /** `unfit`: its state does not allow it. */
+  /** `unfit` means that the job's state does not allow the action. */
   type: word('done', 'unfit', 'notFound'),
-  /** Afterwards; undefined when there is no such job. */
+  /** The job's state after the action. Undefined if the job does not exist. */
   state: optional(stateShape),
 });
 
-/** Each by itself. */
+/** Applies an admin action to the given jobs. Each job succeeds or fails independently. */
 export const steer = operation({
   code: 4,
   takes: { action: steeringShape, ids: list(jobId, { max: jobsPerSteerMax }) },
@@ -68,17 +68,17 @@ function outcomeOf(draft: Draft, action: Steering, id: string): ValueOf<typeof o
 
 export const placeShape = fields({ line: count(), place: count() });
 
-/** Jobs of a queue that are in one state, and have been for a while. */
+/** Selects the jobs of a queue that have been in a state for at least `olderThanMs`. */
 const choice = {
   queue: queueName,
   state: stateShape,
   olderThanMs: count(),
-  /** Where the last piece of the work has ended. */
+  /** The cursor returned by the previous page. */
   from: placeShape,
 };
 type Choice = ValuesOf<typeof choice>;
 
-/** The next jobs of the choice, out of as many as are looked at in one go; and where it goes on. */
+/** Scans one page of jobs. Returns those that match the selector, and the next cursor. */
 export function chosen(
   { table }: JobsState,
   { queue, state, olderThanMs, from }: Choice,
@@ -95,7 +95,7 @@ export function chosen(
   return { jobs, next: undefined };
 }
 
-/** The same with many, in pieces: whoever repeats it from `next` on until there is none had all. */
+/** Applies an admin action to one page of matching jobs. Repeat from `next` to cover them all. */
 export const steerMany = operation({
   code: 5,
   takes: { action: steeringShape, ...choice },
@@ -110,7 +110,7 @@ export const steerMany = operation({
   text: ({ action, queue, state }) => `JOBS ${action.toUpperCase()}_ALL ${quoted(queue)} ${state}`,
 });
 
-/** How many it would be, in such pieces. */
+/** Counts the jobs that `steerMany` would affect, with the same pagination. */
 export const countMany = query({
   takes: { action: steeringShape, ...choice },
   gives: { count: count(), next: optional(placeShape) },

@@ -8,7 +8,7 @@ import { type JobsState, jobsSlot } from './state.ts';
 
 const names = Object.keys(settingsFields) as (keyof QueueSettings)[];
 
-/** What somebody says of the rules, and the rest as it was. */
+/** Returns `rules` with the given overrides applied. */
 export const rulesWith = (rules: JobRules, given: RulesGiven | undefined): JobRules =>
   given === undefined
     ? rules
@@ -22,7 +22,7 @@ export const rulesWith = (rules: JobRules, given: RulesGiven | undefined): JobRu
 export const settingsOf = ({ configured }: JobsState, queue: string): QueueSettings | undefined =>
   configured.size === 0 ? undefined : configured.get(queue)?.settings;
 
-/** Changes what is named, and makes usual again what stands in `unset`. */
+/** Updates the given queue settings, and resets those listed in `unset` to their defaults. */
 export const configure = operation({
   code: 7,
   takes: {
@@ -55,7 +55,7 @@ export const configure = operation({
   text: ({ queue }) => `JOBS CONFIGURE ${quoted(queue)}`,
 });
 
-/** How many jobs of a queue may be handed out now; and when more may, if it waits for its rate. */
+/** Returns how many jobs can be claimed now and, if the queue is rate limited, when more can. */
 export function roomIn(
   { table, configured }: JobsState,
   queue: string,
@@ -76,7 +76,7 @@ export function roomIn(
   return { count: Math.min(count, left), opensAtMs: count > left ? opensAtMs : undefined };
 }
 
-/** One more was handed out: it counts in the span of the queue's rate. */
+/** Counts one claimed job towards the queue's current rate limit window. */
 export function countHandedOut(draft: Draft, queue: string): void {
   const state = draft.get(jobsSlot);
   const known = state.configured.size === 0 ? undefined : state.configured.get(queue);

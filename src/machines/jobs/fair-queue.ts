@@ -1,17 +1,17 @@
 import { NumberedMap } from '../../common/collections/radix-map.ts';
 import type { MemoryCounter } from '../../common/types.ts';
 
-/** Numbers of jobs, by their places. */
+/** Job numbers in FIFO order, keyed by each job's sort key (`place`). */
 export type Line = NumberedMap<number>;
 
 type GroupLine = { readonly line: Line; turn: number };
 
 /**
- * Jobs of one priority that are ready. Groups take turns: the one that was served longest ago comes
- * first, and within a group whoever has stood there longest. Jobs without a group are a group, too.
+ * The ready jobs of one priority, served round-robin across groups: the least recently served group
+ * goes first, and each group is FIFO. Ungrouped jobs form one group.
  */
 export class GroupedLine {
-  /** Of all groups. */
+  /** The jobs of all groups. */
   readonly all: Line;
   readonly #groups = new Map<string, GroupLine>();
   readonly #turns: NumberedMap<string>;
@@ -27,7 +27,7 @@ export class GroupedLine {
     return this.all.size;
   }
 
-  /** `turn`: when the group was served last; undefined as long as it has not been. */
+  /** Enqueues a job. `turn` is the token of the group's last claim, or undefined if it has none. */
   add(group: string, place: number, number: number, turn: number | undefined): void {
     this.all.set(place, number);
     const own = this.#groups.get(group) ?? { line: new NumberedMap(this.#memory), turn: 0 };
@@ -44,13 +44,13 @@ export class GroupedLine {
     this.#giveTurn(group, own, turn);
   }
 
-  /** The group was served just now, or never yet. */
+  /** Updates the group's position in the round-robin order. */
   served(group: string, turn: number | undefined): void {
     const own = this.#groups.get(group);
     if (own !== undefined) this.#giveTurn(group, own, turn);
   }
 
-  /** The job that comes next, of those groups that may have one. */
+  /** Returns the next job, considering only eligible groups. */
   next(mayHave: (group: string) => boolean): number | undefined {
     for (const [, group] of this.#turns.entries()) {
       if (mayHave(group)) return this.#groups.get(group)?.line.first?.[1];
@@ -58,7 +58,7 @@ export class GroupedLine {
     return undefined;
   }
 
-  /** A group that was never served comes when its first job came. */
+  /** Reorders a group. A group that was never served is ordered by its oldest job. */
   #giveTurn(group: string, own: GroupLine, served: number | undefined): void {
     const turn = served ?? own.line.first?.[0] ?? 0;
     if (own.line.size > 0 && turn === own.turn) return;

@@ -12,7 +12,7 @@ import {
 import { jobMemoryBytes, queueBytes } from './memory.ts';
 import { QueueLines } from './queue-index.ts';
 
-/** When a group was served last: the one with the least turn comes next. */
+/** A group's position in the round-robin order. The group with the lowest `turn` is served next. */
 export type GroupTurn = {
   readonly queue: string;
   readonly group: string;
@@ -20,23 +20,23 @@ export type GroupTurn = {
 };
 
 /**
- * All jobs, and where each stands. Everything beside the jobs themselves and the turns of groups
- * follows from them: so to undo a change, or to restore a snapshot, is to put those back.
+ * All jobs and their indexes. The indexes are derived from the jobs and the groups' round-robin
+ * positions, so a rollback or a snapshot restore only has to put those two back.
  */
 export class JobTable {
   readonly #memory: MemoryCounter = { bytes: 0 };
   readonly #jobs = new NumberedMap<JobRecord>(this.#memory);
   readonly #numbers = new Map<string, number>();
   readonly #queues = new Map<string, QueueLines>();
-  /** Numbers of the jobs that were claimed with one request. */
+  /** Job numbers by claim request ID. */
   readonly #claims = new Map<string, Set<number>>();
-  /** Of those that are not at rest: who waits, or has waited, for each job. */
+  /** The non-terminal children of each parent job. */
   readonly #children = new Map<number, NumberedMap<true>>();
-  /** Jobs at rest of which others are still to be told. */
+  /** Terminal jobs whose children have not all been notified yet. */
   readonly #telling = new NumberedMap<true>();
-  /** Of what ends by the clock of the log. */
+  /** Job timers in log time. */
   readonly deadlines = new Alarms();
-  /** Of what begins at a date. */
+  /** Start times of scheduled jobs, in wall time. */
   readonly dates = new Alarms();
   #bytes = 0;
 
@@ -44,7 +44,7 @@ export class JobTable {
     return this.#jobs.size;
   }
 
-  /** What all jobs take in memory, about. */
+  /** Approximate size of all jobs, for the `jobsMaxBytes` limit. */
   get bytes(): number {
     return this.#bytes;
   }
@@ -58,65 +58,65 @@ export class JobTable {
     return this.#jobs.get(number);
   }
 
-  /** By the name that somebody has given it, or the cluster. */
+  /** Finds a job by its custom or generated ID. */
   find(id: string): JobRecord | undefined {
     const number = numberOfId(id) ?? this.#numbers.get(id);
     const job = number === undefined ? undefined : this.#jobs.get(number);
-    // A number does not name a job that has a name of its own.
+    // A job with a custom ID cannot be addressed by its generated ID.
     return job?.name === undefined || job.name === id ? job : undefined;
   }
 
-  /** By number, from one on. */
+  /** Iterates over the jobs in number order, starting at `from`. */
   entries(from: number): Generator<readonly [number: number, job: JobRecord]> {
     return this.#jobs.entries(from);
   }
 
-  /** Undefined when it has no jobs. */
+  /** Returns a queue's index, or undefined if the queue has no jobs. */
   queue(name: string): QueueLines | undefined {
     return this.#queues.get(name);
   }
 
-  /** In the order of their names. */
+  /** Returns all queues, sorted by name. */
   queues(): (readonly [name: string, lines: QueueLines])[] {
     return [...this.#queues].sort(([a], [b]) => (a < b ? -1 : 1));
   }
 
-  /** In all queues. */
+  /** Counts the jobs in a state across all queues. */
   countOf(state: JobState): number {
     let count = 0;
     for (const lines of this.#queues.values()) count += lines.countOf(state);
     return count;
   }
 
-  /** What a worker has got with one request and still has, in the order in which it got it. */
+  /** Returns the jobs still held under a claim request, in the order they were claimed. */
   claimed(id: string): JobRecord[] {
     const jobs = [...(this.#claims.get(id) ?? [])].flatMap(number => this.get(number) ?? []);
     return jobs.sort((a, b) => a.run.token - b.run.token);
   }
 
-  /** Of all requests of workers that have jobs, in no order. */
+  /** Returns all claim requests that still hold jobs, in unspecified order. */
   claims(): Iterable<readonly [id: string, numbers: ReadonlySet<number>]> {
     return this.#claims;
   }
 
-  /** Jobs that are not at rest and name this one as a parent, by number. */
+  /** Returns the numbers of a job's non-terminal children. */
   childrenOf(number: number): NumberedMap<true> | undefined {
     return this.#children.get(number);
   }
 
-  /** The first job at rest of which others are still to be told. */
+  /** The first terminal job whose children still have to be notified. */
   get firstTelling(): JobRecord | undefined {
     return this.get(this.#telling.first?.[0] ?? 0);
   }
 
-  /** When a group was served last; undefined when nobody has had to wait for it. */
+  /** Sets a group's round-robin position. Undefined clears it. */
   setTurn(queue: string, group: string, turn: number | undefined): void {
     const lines = this.#linesOf(queue);
     lines.setTurn(group, turn);
     if (lines.isForgotten) this.#queues.delete(queue);
   }
 
-  /** Puts one job in the place of another one of its number; or of none, or none in its place. */
+  /** Updates a job and its indexes. Omit `before` to insert, or `after` to delete. */
   replace(before: JobRecord | undefined, after: JobRecord | undefined): void {
     const stays =
       before?.state === after?.state && before?.place === after?.place && before !== undefined;
@@ -138,14 +138,14 @@ export class JobTable {
     } else if (before !== undefined) this.#forget(before);
   }
 
-  /** Of all groups that have one. */
+  /** Returns the round-robin position of every group that has one. */
   turns(): readonly GroupTurn[] {
     return this.queues().flatMap(([queue, lines]) =>
       lines.turns().map(([group, turn]) => ({ queue, group, turn })),
     );
   }
 
-  /** All jobs as they are now, by number. In O(1). */
+  /** Returns a point-in-time view of all jobs in number order, in O(1). */
   hold(): Iterable<readonly [number: number, job: JobRecord]> {
     return this.#jobs.hold();
   }
@@ -196,7 +196,7 @@ export class JobTable {
   }
 }
 
-/** Log time at which something happens to the job by itself. */
+/** Returns the log time of the job's next timer, if any. */
 function deadlineOf(job: JobRecord): number | undefined {
   const { dueAtMs, expiresAtMs } = job;
   const endsAtMs = isWaiting(job) && expiresAtMs > 0 ? expiresAtMs : Number.POSITIVE_INFINITY;

@@ -10,7 +10,7 @@ import {
   word,
 } from '../../common/codec/codecs.ts';
 
-/** The last four are for good, unless somebody wants the job tried again. In snapshots by place. */
+/** The last four states are terminal. Snapshots store the array index, so do not reorder. */
 export const jobStates = [
   'blocked',
   'scheduled',
@@ -35,12 +35,12 @@ export const errorMaxBytes = 4 * 1024;
 export const progressMaxBytes = 4 * 1024;
 export const priorityMax = 1000;
 export const usualPriority = 500;
-/** A year; no delay, lease, timeout or time to live is longer. */
+/** Upper bound for every delay, lease, timeout and TTL: one year. */
 export const spanMaxMs = 366 * 24 * 60 * 60 * 1000;
 
 export const queueName = text({ min: 1, max: nameMaxBytes });
 export const workerName = text({ min: 1, max: 2 * nameMaxBytes });
-/** As people name jobs: the name that somebody has given, or `j-17`. */
+/** A custom job ID, or a generated one such as `j-17`. */
 export const jobId = text({ min: 1, max: ownIdMaxBytes });
 export const span = count({ min: 1, max: spanMaxMs });
 export const errorText = byteString({ max: errorMaxBytes });
@@ -52,20 +52,20 @@ const backoffShape = fields({
   maxMs: span,
 });
 
-/** How a job is tried. */
+/** A job's retry and timeout policy. */
 export const rulesShape = fields({
-  /** All attempts together; after the last one the job is dead. */
+  /** Total number of attempts, including the first. If the last one fails, the job is dead. */
   maxAttempts: attemptsMax,
-  /** Between attempts; twice as long each time, up to `maxMs`, where it grows. */
+  /** Delay between attempts. Exponential backoff doubles it each time, up to `maxMs`. */
   backoff: backoffShape,
-  /** A worker that says nothing for so long has lost the job. */
+  /** A worker loses the job if it sends no heartbeat for this long. */
   leaseMs: span,
-  /** No attempt takes longer. */
+  /** Maximum duration of one attempt. */
   timeoutMs: optional(span),
 });
 export type JobRules = ValueOf<typeof rulesShape>;
 
-/** What somebody says of them: the rest is as its queue says, or as usual. */
+/** Overrides of the retry policy. Omitted fields fall back to the queue's, then to the defaults. */
 export const rulesGivenShape = fields({
   maxAttempts: optional(attemptsMax),
   backoff: optional(backoffShape),
@@ -90,7 +90,7 @@ export const attemptEnds = [
   'cancelled',
 ] as const;
 
-/** An attempt that is over. Times are for people. */
+/** A finished attempt. Its timestamps are wall-clock times. */
 export const attemptShape = fields({
   token: count(),
   worker: workerName,
@@ -102,37 +102,37 @@ export const attemptShape = fields({
 export type Attempt = ValueOf<typeof attemptShape>;
 export const attemptsKept = 20;
 
-/** A worker has the job. */
+/** A worker's active claim on a job. */
 export const claimShape = fields({
-  /** Of the request with which the worker got it, perhaps with others. */
+  /** ID of the claim request. One request can claim several jobs. */
   id: text({ min: 1, max: nameMaxBytes }),
   worker: workerName,
-  /** For people. */
+  /** Wall-clock time of the claim, for display. */
   startedAtMs: count(),
-  /** The worker loses it so long after it was last heard. */
+  /** The claim expires this long after the worker's last heartbeat. */
   leaseMs: span,
-  /** By the clock of the log. */
+  /** Log time at which the claim expires. */
   leaseEndsAtMs: count(),
   timesOutAtMs: optional(count()),
-  /** Where the job stood in line before, and will again if it is given back. */
+  /** The job's sort key in the ready queue, which is restored if the worker releases the job. */
   place: count(),
 });
 
-/** What workers have made of a job. */
+/** A job's execution state: attempts, active claim, progress and result. */
 export const runShape = fields({
-  /** Attempts that count, the present one included. */
+  /** Number of attempts counted towards `maxAttempts`, including the current one. */
   attempt: count(),
-  /** Of the last claim; 0: there was none. */
+  /** Fencing token of the latest claim, or 0 if the job was never claimed. */
   token: count(),
   claim: optional(claimShape),
-  /** Those that are over, the newest last. */
+  /** Finished attempts, oldest first. */
   attempts: list(attemptShape, { max: attemptsKept }),
   progress: optional(byteString({ max: progressMaxBytes })),
   result: optional(byteString({ max: resultMaxBytes })),
 });
 export type JobRun = ValueOf<typeof runShape>;
 
-/** Shared by all jobs that nobody has had yet. */
+/** The execution state shared by all jobs that have never been claimed. */
 export const neverRun: JobRun = {
   attempt: 0,
   token: 0,
@@ -142,58 +142,58 @@ export const neverRun: JobRun = {
   result: undefined,
 };
 
-/** Jobs that must come to rest before another one begins. */
+/** Maximum number of parents that a job can depend on. */
 export const parentsMax = 1000;
 export const flowShape = fields({
-  /** Their numbers, in the order in which they were named. */
+  /** The parents' job numbers, in the order the client listed them. */
   parents: list(count(), { max: parentsMax }),
-  /** Those for which it still waits. */
+  /** The parents that the job is still waiting for. */
   open: list(count(), { max: parentsMax }),
-  /** What a parent that comes to nothing does to it. */
+  /** If a parent job ends without success: keep waiting, cancel this job, or run it anyway. */
   ifDead: word('wait', 'cancel', 'run'),
 });
 export type Flow = ValueOf<typeof flowShape>;
 
-/** A job as it is kept: never changed, but replaced. */
+/** A stored job. Records are immutable; an update replaces the record. */
 export type JobRecord = {
-  /** In the order in which jobs were added. */
+  /** Unique number, increasing in the order jobs were added. */
   readonly number: number;
-  /** The name that somebody has given it; else it is named by its number. */
+  /** The custom ID. If undefined, the ID is generated from `number`. */
   readonly name: string | undefined;
   readonly queue: string;
   readonly type: string;
-  /** Groups take turns; empty: that of all jobs that name none. */
+  /** The fairness group; groups are served round-robin. Empty for ungrouped jobs. */
   readonly group: string;
-  /** JSON, as it was posted. */
+  /** The JSON payload, exactly as submitted. */
   readonly payload: ByteString;
-  /** The greater ones come first. */
+  /** Jobs with a higher priority are claimed first. */
   readonly priority: number;
   readonly rules: JobRules;
   readonly state: JobState;
-  /** Its place in the line of its state: nobody else has the number. */
+  /** Unique sort key that orders the job among those in the same queue and state. */
   readonly place: number;
-  /** Wall time, for people. */
+  /** Wall-clock time at which the job was added. */
   readonly addedAtMs: number;
   readonly changedAtMs: number;
-  /** Log time at which its state ends by itself; 0: never. */
+  /** Log time at which the current state times out, or 0 for never. */
   readonly dueAtMs: number;
-  /** Wall time before which it does not run; 0: it need not wait for a date. */
+  /** Wall-clock time before which the job must not run, or 0 for none. */
   readonly startsAtMs: number;
   /**
-   * Log time at which it is not wanted any more unless somebody has it; 0: never. At rest: until
-   * when it is kept.
+   * Log time at which the job expires unless it is claimed, or 0 for never. For a terminal job, the
+   * end of its retention period.
    */
   readonly expiresAtMs: number;
   readonly run: JobRun;
-  /** Undefined: it has never had to wait for others. */
+  /** Dependencies on parent jobs, if any. */
   readonly flow: Flow | undefined;
-  /** At rest: jobs that wait for it, from this number on, are still to be told; 0: none are. */
+  /** For a terminal job: children from this job number on have yet to be notified. 0 if none. */
   readonly tellsFrom: number;
 };
 
 /**
- * The job with some of it changed. Field by field: a copy of a copy of a copy is of a new hidden
- * class each time, and V8 takes its slowest way to make it.
+ * Returns a copy of the job with updates applied. Fields are listed explicitly because repeated
+ * spreads create a new hidden class each time, which puts V8 on its slow path.
  */
 export const changed = (
   job: JobRecord,
@@ -221,7 +221,7 @@ export const changed = (
 
 const numberedPattern = /^j-([1-9]\d{0,15})$/;
 
-/** The number in a name that the cluster has given; undefined for other names. */
+/** Parses the number from a generated job ID. Returns undefined for a custom ID. */
 export function numberOfId(id: string): number | undefined {
   const [, digits] = numberedPattern.exec(id) ?? [];
   return digits === undefined ? undefined : Number(digits);
@@ -248,7 +248,7 @@ export const isAtRest = (job: Pick<JobRecord, 'state'>): boolean =>
 export const isResting = (job: JobRecord): job is JobRecord & { readonly state: RestingState } =>
   isAtRest(job);
 
-/** What a job takes beside what people have put into it, about. */
+/** Approximate size of a job excluding user data. */
 const jobOverheadBytes = 250;
 const parentBytes = 16;
 

@@ -15,32 +15,33 @@ import {
 import { jobsSlot, replaceJob, setTurn } from './state.ts';
 
 /*
- * The changes of state that a job can go through; no others exist.
+ * All state transitions of a job:
  *
- *   blocked, scheduled -> ready -> claimed -> done
- *                           ^         |-----> dead, cancelled
- *                           |- failed <-|         (waits for its next attempt)
- *   whoever waits: -> expired, cancelled;  dead, cancelled, expired: -> ready, if somebody wants it
+ * - blocked, scheduled -> ready -> claimed
+ * - claimed -> done, dead, cancelled, failed (retry after backoff), or ready (released or retried)
+ * - failed -> ready
+ * - any waiting state -> expired, cancelled
+ * - dead, cancelled, expired -> ready or blocked, on a manual retry
  */
 
-/** Of each queue; the oldest goes first. */
+/** Default number of terminal jobs retained per queue. The oldest is evicted first. */
 export const usualKeep: Readonly<Record<RestingState, number>> = {
   done: 1000,
   dead: 10_000,
   cancelled: 1000,
   expired: 1000,
 };
-/** Log time. */
+/** Default retention period of terminal jobs, in log time. */
 const usualKeepMs = 7 * 24 * 60 * 60 * 1000;
 /**
- * However few a queue keeps, so long the result can be read by whoever waits for it, and a worker
- * hears again what became of its word.
+ * Grace period before eviction by count. It lets a waiting client read the result, and lets a
+ * worker that retries its settle request get the same response.
  */
 export const readableMs = 10_000;
 
 type Moved = Pick<JobRecord, 'state'> & Partial<JobRecord>;
 
-/** The job in another state, at the end of its line unless it has a place there. */
+/** Moves the job to another state, at the back of that state's queue unless `place` is given. */
 function move(draft: Draft, job: JobRecord, moved: Moved): void {
   const { place = draft.nextToken() } = moved;
   const { state, run, flow, expiresAtMs, dueAtMs = 0, startsAtMs = 0, tellsFrom = 0 } = moved;
@@ -50,7 +51,7 @@ function move(draft: Draft, job: JobRecord, moved: Moved): void {
   forgetTurn(draft, job);
 }
 
-/** A group of which nobody is ready or claimed waits for no turn. */
+/** Drops the round-robin position of a group that has no ready or claimed jobs. */
 function forgetTurn(draft: Draft, { queue, group }: JobRecord): void {
   const lines = draft.get(jobsSlot).table.queue(queue);
   if (lines?.turnOf(group) !== undefined && lines.isIdle(group)) {
@@ -62,8 +63,8 @@ export const makeReady = (draft: Draft, job: JobRecord): void =>
   move(draft, job, { state: 'ready' });
 
 /**
- * It is tried as if it were new; what has been tried before can still be read. It waits for those
- * before it that are not done: they may be tried anew, too.
+ * Requeues a job with its attempt count reset and its attempt history intact. The job waits again
+ * for parents that are not done, because they may be retried too.
  */
 export function tryAnew(draft: Draft, job: JobRecord): void {
   const { table } = draft.get(jobsSlot);
@@ -84,7 +85,7 @@ export type Taker = {
   readonly leaseMs: number | undefined;
 };
 
-/** The worker has it from now on, under a token that is greater than all before. */
+/** Assigns the job to a worker and returns the new fencing token. */
 export function hand(draft: Draft, job: JobRecord, { id, worker, leaseMs: wanted }: Taker): number {
   const { nowMs, wallMs: startedAtMs } = draft.at;
   const { rules, run } = job;
@@ -116,7 +117,7 @@ type ClaimTimes = { readonly leaseEndsAtMs: number; readonly timesOutAtMs: numbe
 const claimEndsAt = ({ leaseEndsAtMs, timesOutAtMs }: ClaimTimes): number =>
   Math.min(leaseEndsAtMs, timesOutAtMs ?? leaseEndsAtMs);
 
-/** The worker is heard: it has its full lease again. */
+/** Handles a worker's heartbeat: restarts the lease and records progress. */
 export function renew(draft: Draft, job: JobRecord, progress: ByteString | undefined): void {
   const { attempt, token, claim, attempts, progress: before, result } = job.run;
   if (claim === undefined) return;
@@ -125,7 +126,7 @@ export function renew(draft: Draft, job: JobRecord, progress: ByteString | undef
   replaceJob(draft, job, changed(job, { dueAtMs: claimEndsAt(renewed), run }));
 }
 
-/** Back to where it stood, as if nobody had had it. Its token is void. */
+/** Returns the job to its old queue position. The attempt is not counted; its token is invalid. */
 export function giveBack(draft: Draft, job: JobRecord): void {
   const { attempt, token, claim, attempts, progress, result } = job.run;
   const place = claim?.place ?? draft.nextToken();
@@ -140,7 +141,7 @@ export function giveBack(draft: Draft, job: JobRecord): void {
   move(draft, job, { state: 'ready', place, run: untouched });
 }
 
-/** What is left of the run when the attempt is over. */
+/** Returns the job's execution state with the current attempt moved into the history. */
 function ended(draft: Draft, { run }: JobRecord, end: Attempt['end'], error?: ByteString): JobRun {
   const { attempt, token, claim, attempts, progress, result } = run;
   if (claim === undefined) return run;
@@ -160,9 +161,9 @@ export const cancel = (draft: Draft, job: JobRecord): void =>
 export type Failure = {
   readonly end: Extract<Attempt['end'], 'failed' | 'leaseExpired' | 'timedOut'>;
   readonly error?: ByteString | undefined;
-  /** Nobody needs to try it again. */
+  /** Whether to skip the remaining retries. */
   readonly isFinal?: boolean;
-  /** Until the next attempt; else the rules of the job say how long. */
+  /** Delay before the next attempt. Defaults to the job's backoff policy. */
   readonly delayMs?: number | undefined;
 };
 
@@ -174,7 +175,7 @@ export function fail(draft: Draft, job: JobRecord, failure: Failure): void {
   else move(draft, job, { state: 'failed', dueAtMs: draft.at.nowMs + delayMs, run });
 }
 
-/** Those that failed together do not all come back together: up to a quarter later, by token. */
+/** Returns the retry delay. Exponential backoff adds up to 25% jitter, derived from the token. */
 function backoffMs({ rules: { backoff }, run: { attempt, token } }: JobRecord): number {
   const { kind, ms, maxMs } = backoff;
   if (kind === 'fixed') return ms;
@@ -182,10 +183,10 @@ function backoffMs({ rules: { backoff }, run: { attempt, token } }: JobRecord): 
   return Math.floor(plainMs * (1 + spread(token) / 4));
 }
 
-/** From 0 to below 1, about evenly, the same on every server (Knuth's multiplicative hashing). */
+/** Maps a token deterministically and evenly to [0, 1), by Knuth's multiplicative hashing. */
 const spread = (token: number): number => (((token % 2 ** 20) * 2_654_435_761) % 2 ** 32) / 2 ** 32;
 
-/** For good, as far as nobody wants it tried anew. `expiresAtMs` tells how long it is kept. */
+/** Moves the job to a terminal state and starts its retention period. */
 function rest(draft: Draft, job: JobRecord, state: RestingState, run: JobRun): void {
   const { table } = draft.get(jobsSlot);
   const tellsFrom = table.childrenOf(job.number) === undefined ? 0 : 1;
@@ -196,14 +197,14 @@ function rest(draft: Draft, job: JobRecord, state: RestingState, run: JobRun): v
   move(draft, job, { state, dueAtMs, expiresAtMs, run, tellsFrom });
 }
 
-/** Are there more than the queue keeps, with so many that are to come? */
+/** Whether the queue would exceed its retention count with `incoming` more jobs in this state. */
 function isFull(draft: Draft, queue: string, state: RestingState, coming = 0): boolean {
   const jobs = draft.get(jobsSlot);
   const { keep = usualKeep } = settingsOf(jobs, queue) ?? {};
   return (jobs.table.queue(queue)?.lineOf(state).size ?? 0) + coming > keep[state];
 }
 
-/** Its time is over; or it has come when there were too many, and now the oldest goes. */
+/** Evicts the job if its retention has ended, or else the oldest job if there are too many. */
 function endRest(draft: Draft, job: JobRecord, state: RestingState): void {
   if (job.expiresAtMs <= draft.at.nowMs) {
     forget(draft, job);
@@ -223,7 +224,7 @@ const keptUntilMs = (draft: Draft, { queue }: JobRecord): number => {
   return draft.at.nowMs + keepMs;
 };
 
-/** Whoever still has to read its result keeps it: then its turn to go comes once more. */
+/** Deletes a terminal job. If children still need its result, restarts its retention instead. */
 function forget(draft: Draft, job: JobRecord): void {
   const { table } = draft.get(jobsSlot);
   if (table.childrenOf(job.number) === undefined) remove(draft, job);
@@ -241,7 +242,7 @@ function forget(draft: Draft, job: JobRecord): void {
 
 export const remove = (draft: Draft, job: JobRecord): void => replaceJob(draft, job, undefined);
 
-/** The job for which this one has waited is at rest. */
+/** Updates a blocked job after one of its parents reaches a terminal state. */
 function hearOf(draft: Draft, job: JobRecord, parent: JobRecord): void {
   const { flow } = job;
   if (job.state !== 'blocked' || !flow?.open.includes(parent.number)) return;
@@ -253,7 +254,7 @@ function hearOf(draft: Draft, job: JobRecord, parent: JobRecord): void {
   } else if (flow.ifDead === 'cancel') cancel(draft, job);
 }
 
-/** Tells those who have waited for it, as many as may be; and how many that were. */
+/** Notifies at most `limit` children that their parent has ended. Returns how many it notified. */
 function tellChildren(draft: Draft, parent: JobRecord, limit: number): number {
   const { table } = draft.get(jobsSlot);
   const children = [];
@@ -273,7 +274,7 @@ function tellChildren(draft: Draft, parent: JobRecord, limit: number): number {
   return children.length;
 }
 
-/** What happens to the job by itself, for its time has come. */
+/** Handles a job's timer: retention, TTL, delay, attempt timeout or lease expiry. */
 function endByTime(draft: Draft, job: JobRecord): void {
   const { nowMs } = draft.at;
   const { timesOutAtMs = Number.POSITIVE_INFINITY } = job.run.claim ?? {};
@@ -284,7 +285,7 @@ function endByTime(draft: Draft, job: JobRecord): void {
   else fail(draft, job, { end: timesOutAtMs <= nowMs ? 'timedOut' : 'leaseExpired' });
 }
 
-/** Makes happen what is due; tells how much it was, at most `limit`. */
+/** Processes child notifications and due timers, up to `limit`. Returns how many it processed. */
 export function endWhatIsDue(draft: Draft, limit: number): number {
   const { table } = draft.get(jobsSlot);
   const { nowMs, wallMs } = draft.at;

@@ -11,7 +11,7 @@ import { configured, events, table } from './snapshot.ts';
 import { type JobsState, jobsSlot, usualBytesMax } from './state.ts';
 import { claim, finish, heldBy, holds, settle } from './worker-operations.ts';
 
-/** From now on all jobs together may take so much: what the file of the leader says. */
+/** Sets the total size limit for jobs. The leader proposes the value from its configuration. */
 const limit = operation({
   code: 6,
   takes: { bytesMax: count() },
@@ -23,7 +23,7 @@ const limit = operation({
   text: ({ bytesMax }) => `JOBS KEEP ${bytesMax}`,
 });
 
-/** Work that somebody wants done, and who has it. */
+/** The job queue state machine. */
 export const jobs = machine(jobsSlot, {
   code: 4,
   since: 2,
@@ -42,7 +42,7 @@ export const jobs = machine(jobsSlot, {
   leaseEnded: noLeases,
   parts: { table, events, configured, bytesMax: keptAsOne(count(), usualBytesMax) },
   changes,
-  // Numbers, places and tokens come from the counter of the whole state, which is raised for all.
+  // Job numbers, sort keys and tokens come from the shared token counter, which a restore advances.
   raised: state => state,
   memoryBytes: ({ table, configured }) => table.memoryBytes + configured.size * queueSettingsBytes,
   figures: ({ table }) => ({

@@ -1,7 +1,7 @@
 import { stringBytes, sumBytes } from '../contract/memory-estimate.ts';
 import { type Attempt, bytesOfJob, type JobRecord } from './job.ts';
 
-/** Retry rules, deadlines and the name index, which `bytesOfJob` omits. */
+/** Retry rules, deadlines and the name index, which `estimateJobBytes` omits. */
 const jobExtraBytes = 150;
 const claimOverheadBytes = 600;
 const attemptOverheadBytes = 500;

@@ -21,7 +21,7 @@ import { QueueLines } from './queue-index.ts';
 import { settingsFields } from './settings.ts';
 import type { JobEvent, JobsState } from './state.ts';
 
-/** A job as it is told; its payload and its run are left out of lists. */
+/** A job summary for listings, without the payload and execution state. */
 const toldFields = {
   number: count(),
   name: optional(jobId),
@@ -34,21 +34,21 @@ const toldFields = {
   maxAttempts: count(),
   addedAtMs: count(),
   changedAtMs: count(),
-  /** Until its state ends by itself: an attempt, a lease, the time that it is kept. */
+  /** Time until the current state times out (delay, lease or retention). */
   dueInMs: optional(count()),
   startsAtMs: optional(count()),
   worker: optional(workerName),
   payloadBytes: count(),
 };
 const toldShape = fields(toldFields);
-/** Without a state it is gone. */
+/** A parent job. `state` is undefined if it has been removed. */
 const parentFields = { id: jobId, state: optional(stateShape) };
 const toldWholeShape = fields({
   ...toldFields,
   payload: byteString(),
   rules: rulesShape,
   run: runShape,
-  /** Those for which it waits, or has waited, and what has become of them. */
+  /** The job's parents and their current states. */
   after: list(fields(parentFields)),
 });
 
@@ -93,7 +93,7 @@ export const get = query({
 
 const resultsMaxBytes = 4 * mebibyte;
 
-/** What has come of the jobs for which one has waited: from one of them on, as many as fit. */
+/** Returns one page of the results of a job's parents, starting at index `from`. */
 export const parents = query({
   takes: { id: jobId, from: count() },
   gives: {
@@ -121,7 +121,7 @@ export const parents = query({
   },
 });
 
-/** Jobs that were claimed with one request, as a worker needs them. */
+/** Returns the full details of the jobs held under one claim request. */
 export const claimed = query({
   takes: { claim: workerName },
   gives: { jobs: list(toldWholeShape) },
@@ -131,7 +131,7 @@ export const claimed = query({
 });
 
 const pageMaxJobs = 1000;
-/** A page ends there, whatever it has found. */
+/** A page ends after scanning this many jobs, even if none matched. */
 const lookedAtMax = 10_000;
 
 const listTakes = {
@@ -143,7 +143,9 @@ const listTakes = {
   limit: count({ min: 1, max: pageMaxJobs }),
 };
 
-/** With a queue and a state, in the order of their line; else in that in which they were added. */
+/**
+ * Lists jobs: in queue order if both a queue and a state are given, otherwise in creation order.
+ */
 export const page = query({
   takes: listTakes,
   gives: { jobs: list(toldShape), next: optional(placeShape) },
@@ -185,7 +187,7 @@ const countsOf = (lines: QueueLines): ValueOf<typeof countsShape> =>
     typeof countsShape
   >;
 
-/** Every queue that has jobs or settings, by name; or only one. */
+/** Describes one queue, or all queues that have jobs or settings, sorted by name. */
 export const queues = query({
   takes: { queue: optional(queueName) },
   gives: {
@@ -193,9 +195,9 @@ export const queues = query({
       fields({
         name: queueName,
         counts: countsShape,
-        /** The job that has been ready for the longest time among the first of their priorities. */
+        /** The earliest time at which the head job of any priority became ready. */
         oldestReadyAtMs: optional(count()),
-        /** Undefined: all is as usual. */
+        /** Undefined if the queue uses only default settings. */
         settings: optional(fields(settingsFields)),
       }),
     ),
@@ -231,7 +233,7 @@ export function oldestReadyAtMs(table: JobsState['table'], lines: QueueLines): n
 
 const workersMax = 10_000;
 
-/** Workers that have jobs, by name, with how many. */
+/** Lists the workers that hold jobs, with their job counts, sorted by name. */
 export const workers = query({
   takes: {},
   gives: { workers: list(fields({ worker: workerName, jobs: count() })) },
@@ -248,7 +250,7 @@ export const workers = query({
   },
 });
 
-/** A job has come into another state; without one it is gone. */
+/** A job state change. `place` is the event's cursor; `state` is undefined for a removal. */
 const eventFields = {
   place: count(),
   number: count(),
@@ -263,14 +265,14 @@ const eventFields = {
 const eventBytes = 100;
 
 export const changes = changesOf({
-  /** Without one, of all queues or jobs. */
+  /** An omitted filter matches all queues or jobs. */
   takes: { queue: optional(queueName), id: optional(jobId) },
   gives: eventFields,
   place: ({ events }: JobsState) => events.end - 1,
   after: ({ events }: JobsState, { place, maxBytes }, { queue, id }) => {
     if (place < events.first - 1) {
       const oldest = events.first - 1;
-      throw new QueryRefused('forgotten', `events up to ${oldest} are no longer kept`, oldest);
+      throw new QueryRefused('forgotten', `events up to ${oldest} have been compacted`, oldest);
     }
     const found: ValuesOf<typeof eventFields>[] = [];
     let through = place;
@@ -284,7 +286,7 @@ export const changes = changesOf({
   },
 });
 
-/** The place of the newest event: whoever watches from there on is told of all that comes. */
+/** Returns the cursor of the latest event. A watch that starts there receives all later events. */
 export const newest = query({
   takes: {},
   gives: { revision: count() },

@@ -5,26 +5,26 @@ import { type JobRecord, type JobState, priorityMax } from './job.ts';
 
 const noLine: Line = new NumberedMap();
 
-/** Where a job stands among those of its state: so lists are cut into pages. */
+/** A pagination cursor into the jobs of one queue and state. */
 export type JobPlace = {
-  /** Those that are ready have a line for each priority, the greatest first. */
+  /** Priority rank for ready jobs, where 0 is the highest priority. Always 0 for other states. */
   readonly line: number;
   readonly place: number;
 };
 const lineOfPriority = (priority: number): number => priorityMax - priority;
 
-/** What a queue knows of a group that has jobs that are ready or claimed, or was served. */
+/** Counters for a group that has ready or claimed jobs, or a round-robin position. */
 type GroupStanding = {
   ready: number;
   claimed: number;
-  /** The token with which it was served last; undefined when nobody else had to wait for it. */
+  /** Token of the group's last claim. Undefined if no other group was competing. */
   turn: number | undefined;
 };
 
-/** The jobs of one queue: each stands in the line of its state, in the order of their places. */
+/** Indexes the jobs of one queue by state, each in FIFO order. */
 export class QueueLines {
   readonly #lines = new Map<JobState, Line>();
-  /** Jobs that are ready, by priority; the greatest comes first. */
+  /** Ready jobs by priority, highest first. */
   readonly #ready: NumberedMap<GroupedLine>;
   readonly #groups = new Map<string, GroupStanding>();
   #readyCount = 0;
@@ -48,7 +48,7 @@ export class QueueLines {
     return state === 'ready' ? this.#readyCount : this.lineOf(state).size;
   }
 
-  /** The job that comes next, when no group may have more jobs than that at a time. */
+  /** Returns the next job to claim, skipping groups that already have `groupMax` claimed jobs. */
   next(groupMax = Number.POSITIVE_INFINITY): number | undefined {
     const mayHave = (group: string): boolean => this.#standing(group).claimed < groupMax;
     for (const [, line] of this.#ready.entries()) {
@@ -58,7 +58,7 @@ export class QueueLines {
     return undefined;
   }
 
-  /** How many jobs can be handed out now. */
+  /** Counts the jobs that can be claimed now, given a per-group concurrency limit. */
   claimable(groupMax = Number.POSITIVE_INFINITY): number {
     if (groupMax === Number.POSITIVE_INFINITY) return this.#readyCount;
     let count = 0;
@@ -68,18 +68,18 @@ export class QueueLines {
     return count;
   }
 
-  /** The line of a state in which neither priorities nor groups count. */
+  /** Returns the jobs in a state other than `ready`, where priorities and groups do not apply. */
   lineOf(state: Exclude<JobState, 'ready'>): Line {
     return this.#lines.get(state) ?? noLine;
   }
 
-  /** The first of each priority of those that are ready. */
+  /** Yields the oldest ready job of each priority. */
   *firstsReady(): Generator<number> {
     for (const [, { all }] of this.#ready.entries())
       if (all.first !== undefined) yield all.first[1];
   }
 
-  /** Numbers of the jobs of a state in the order in which they have come, from a place on. */
+  /** Yields the numbers of the jobs in a state, in queue order, starting at a cursor. */
   *jobsIn(state: JobState, from: JobPlace): Generator<readonly [at: JobPlace, number: number]> {
     if (state !== 'ready') {
       for (const [place, number] of this.lineOf(state).entries(from.place)) {
@@ -125,12 +125,12 @@ export class QueueLines {
     if (line?.size === 0) this.#ready.delete(lineOfPriority(priority));
   }
 
-  /** Whether others may have to wait while the group is served. */
+  /** Whether other groups may be competing with this one. */
   hasOtherGroupsThan(group: string): boolean {
     return this.#groups.size > 1 || !this.#groups.has(group);
   }
 
-  /** Nobody of the group is ready or has been claimed. */
+  /** Whether the group has no ready or claimed jobs. */
   isIdle(group: string): boolean {
     const { ready, claimed } = this.#standing(group);
     return ready + claimed === 0;
@@ -140,7 +140,7 @@ export class QueueLines {
     return this.#groups.get(group)?.turn;
   }
 
-  /** By group. */
+  /** Returns the groups' round-robin positions, sorted by group name. */
   turns(): (readonly [group: string, turn: number])[] {
     const all = [...this.#groups].flatMap(([group, { turn }]) =>
       turn === undefined ? [] : [[group, turn] as const],

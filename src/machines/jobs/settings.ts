@@ -2,37 +2,37 @@ import type { ValueOf, ValuesOf } from '../../common/codec/codec.ts';
 import { count, fields, flag, optional } from '../../common/codec/codecs.ts';
 import { priorityMax, queueName, rulesGivenShape, rulesShape, span } from './job.ts';
 
-/* What people say of a queue. Every field may be left out: then it is as it was, or as usual. */
+/* Per-queue settings. An omitted field keeps its previous or default value. */
 
 const keptFields = { done: count(), dead: count(), cancelled: count(), expired: count() };
 
 export const settingsFields = {
-  /** Nothing is handed out; all else goes on. */
+  /** While paused, no job can be claimed. All other operations continue. */
   isPaused: optional(flag),
-  /** Jobs that workers may have at a time. */
+  /** Maximum number of jobs claimed at the same time, across all workers. */
   concurrency: optional(count({ min: 1 })),
-  /** Of one group, at a time. */
+  /** Maximum number of jobs of one group claimed at the same time. */
   groupConcurrency: optional(count({ min: 1 })),
-  /** So many are handed out in a span of time that begins with the first of them. */
+  /** Rate limit: at most `count` claims per window of `perMs`, which starts at its first claim. */
   rate: optional(fields({ count: count({ min: 1 }), perMs: span })),
-  /** Jobs that are not at rest. */
+  /** Maximum number of non-terminal jobs in the queue. */
   maxJobs: optional(count({ min: 1 })),
-  /** Jobs at rest that are kept, and for how long. */
+  /** Number of jobs retained in each terminal state. `keepMs` limits their age. */
   keep: optional(fields(keptFields)),
   keepMs: optional(span),
-  /** For jobs that say nothing else. */
+  /** Default priority for jobs that do not set one. */
   priority: optional(count({ max: priorityMax })),
   rules: optional(rulesGivenShape),
 };
 export type QueueSettings = ValuesOf<typeof settingsFields>;
 
-/** What has been handed out of the present span of a queue's rate. */
+/** The start time and claim count of the current rate limit window. */
 export const windowShape = fields({ sinceMs: count(), count: count() });
 
 export const configuredShape = fields({
   queue: queueName,
   settings: fields(settingsFields),
-  /** Of jobs that bring none of their own: one object for all of them. */
+  /** The effective retry policy, shared by all jobs that do not override it. */
   rules: rulesShape,
   window: optional(windowShape),
 });

@@ -28,7 +28,7 @@ const flow = optional(flowShape);
 
 const plainRules = optional(rulesShape);
 let lastRules = usualRules;
-/** Those that follow each other and have the same rules share them, as they did before. */
+/** Consecutive jobs with equal rules share one object after decoding, to save memory. */
 const rules: Shape<JobRules> = {
   write: (writer, value) => plainRules.write(writer, value === usualRules ? undefined : value),
   read: reader => {
@@ -46,7 +46,7 @@ const isSame = (a: JobRules, b: JobRules): boolean =>
   a.backoff.ms === b.backoff.ms &&
   a.backoff.maxMs === b.backoff.maxMs;
 
-/** By hand, for a snapshot may have a million of them. */
+/** Hand-written for speed, because a snapshot may contain a million jobs. */
 const jobShape: Shape<JobRecord> = {
   write: (writer, job) => {
     writer.count(job.number);
@@ -118,7 +118,7 @@ function heldIn(table: JobTable): Iterable<Row> {
   })();
 }
 
-/** Only the place: what has happened before a snapshot is told by those who have seen it. */
+/** Only the event cursor is stored. Events from before a snapshot are unavailable after restore. */
 export const events = kept({
   row: count({ min: 1 }),
   capture: (events: Sequence<JobEvent>) => [events.end],

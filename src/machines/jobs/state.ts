@@ -6,23 +6,23 @@ import type { JobRecord, JobState } from './job.ts';
 import { JobTable } from './job-table.ts';
 import type { Configured } from './settings.ts';
 
-/** A job has come into another state; or it is gone, as its queue keeps only so many. */
+/** A job has changed state or has been removed. */
 export type JobEvent = Pick<JobRecord, 'number' | 'name' | 'queue' | 'type'> & {
   readonly state: JobState | 'removed';
   readonly attempt: number;
   readonly worker: string | undefined;
-  /** Wall time. */
+  /** Wall-clock time of the change. */
   readonly atMs: number;
 };
 
 export type JobsState = {
-  /** Changed where it stands. */
+  /** All jobs. The table is mutated in place. */
   readonly table: JobTable;
-  /** The newest, for whoever watches. They are not in snapshots; their places count on. */
+  /** Recent events for watchers. Snapshots store only the cursor. */
   readonly events: Sequence<JobEvent>;
-  /** What all jobs together may take. */
+  /** Limit on the total size of all jobs. */
   readonly bytesMax: number;
-  /** What people have said of queues, by their names. */
+  /** Queue settings by queue name. */
   readonly configured: PersistentMap<Configured>;
 };
 
@@ -42,8 +42,8 @@ export const jobsSlot: Slot<JobsState, 'jobs'> = {
 type Change = { readonly before: JobRecord | undefined; readonly after: JobRecord | undefined };
 
 /**
- * Every change of a job goes through here. It is made at once, so that whatever comes next in the
- * transaction sees it, and is undone if nothing comes of the transaction.
+ * Inserts, updates or deletes a job; every change must go through here. The change is visible to
+ * the rest of the transaction immediately, and is undone on abort.
  */
 export function replaceJob(
   draft: Draft,
@@ -63,7 +63,7 @@ export function replaceJob(
   table.replace(before, after);
 }
 
-/** The same with the turns of groups. */
+/** Sets a group's round-robin position, and undoes the change on abort. */
 export function setTurn(
   draft: Draft,
   queue: string,
@@ -83,7 +83,7 @@ function tell(draft: Draft, changes: readonly Change[]): void {
     if (before?.state !== after?.state)
       events = events.with(eventOf(before, after, draft.at.wallMs));
   }
-  // In larger pieces it costs next to nothing.
+  // Trim in bulk to amortise the cost.
   if (events.length > 2 * eventsKept) events = events.from(events.end - eventsKept);
   draft.set(jobsSlot, { ...state, events });
 }

@@ -33,27 +33,27 @@ import {
 import { complete, fail, giveBack, hand, renew, type Taker } from './lifecycle.ts';
 import { type JobsState, jobsSlot } from './state.ts';
 
-/** Jobs that one request hands out, or settles; and claims of one entry. */
+/** Maximum jobs per claim or settle operation, and maximum claim requests per operation. */
 export const jobsPerClaimMax = 1000;
 export const queuesPerClaimMax = 100;
 
-/** What jobs that one request is given take together; a larger one still goes alone. */
+/** A claim stops taking jobs once it reaches this size, so a larger job can still be claimed. */
 const claimMaxBytes = mebibyte;
 
-/** Somebody wants to work. */
+/** A worker's request to claim jobs. */
 export const takerShape = fields({
-  /** Made up for this request: under the same one nobody gets jobs twice. */
+  /** Unique request ID, which prevents a retry from claiming a second set of jobs. */
   id: text({ min: 1, max: nameMaxBytes }),
   worker: workerName,
-  /** The first one that has something. */
+  /** The queues to claim from, in order of preference. */
   queues: list(queueName, { max: queuesPerClaimMax }),
   max: count({ min: 1, max: jobsPerClaimMax }),
-  /** Instead of what the jobs say. */
+  /** Overrides each job's own lease duration. */
   leaseMs: optional(span),
 });
 export type TakerWanting = ValueOf<typeof takerShape>;
 
-/** Hands out what is ready, in the order in which workers have come. */
+/** Assigns ready jobs to claim requests (`takers`), in request order. */
 export const claim = operation({
   code: 2,
   takes: { takers: list(takerShape, { max: jobsPerClaimMax }) },
@@ -62,7 +62,7 @@ export const claim = operation({
     const { table } = draft.get(jobsSlot);
     const tokens: number[] = [];
     for (const taker of takers) {
-      // Asked for by two leaders, one after the other.
+      // Two successive leaders may have proposed the same request.
       if (table.claimed(taker.id).length > 0) continue;
       const max = Math.min(taker.max, jobsPerClaimMax - tokens.length);
       tokens.push(...handOut(draft, taker, max));
@@ -86,7 +86,7 @@ function handOut(draft: Draft, taker: Taker & Pick<TakerWanting, 'queues'>, max:
   return tokens;
 }
 
-/** The job of a queue that may be handed out now. */
+/** Returns the next job that the queue's limits allow to be claimed. */
 function nextOf(state: JobsState, queue: string, nowMs: number): JobRecord | undefined {
   const { table } = state;
   const settings = settingsOf(state, queue);
@@ -97,14 +97,14 @@ function nextOf(state: JobsState, queue: string, nowMs: number): JobRecord | und
 const result = optional(byteString({ max: resultMaxBytes }));
 const held = { id: jobId, token: count() };
 
-/** What a worker says of a job that it has. */
+/** The requests that a worker can make for a job it holds. */
 const wordOfWorker = {
   complete: fields({ ...held, result }),
   fail: fields({
     ...held,
     error: errorText,
     isFinal: flag,
-    /** Until the next attempt, instead of what the job says. */
+    /** Delay before the next attempt. Overrides the job's backoff policy. */
     delayMs: optional(count({ max: spanMaxMs })),
   }),
   release: fields(held),
@@ -122,14 +122,14 @@ const wordShape = oneOf<WordOfWorker>('type', {
   heartbeat: { code: 4, shape: wordOfWorker.heartbeat },
 });
 
-/** `cancelled`: somebody has cancelled it; `stale`: another worker has it, or had it since. */
+/** The outcome of a settle request. `stale` means that the token no longer holds the job. */
 const outcomeShape = fields({
   type: word('accepted', 'cancelled', 'stale', 'notFound'),
   state: optional(stateShape),
 });
 type Outcome = ValueOf<typeof outcomeShape>;
 
-/** Each by itself, in their order: a stale token changes nothing, and hinders no other. */
+/** Applies settle requests (`words`) in order. A stale token fails only its own request. */
 export const settle = operation({
   code: 3,
   takes: { words: list(wordShape, { max: jobsPerClaimMax }) },
@@ -171,7 +171,7 @@ function obey(draft: Draft, job: JobRecord, said: WordOfWorker): void {
   }
 }
 
-/** The token was the last one, and is over: the same word again has its first answer. */
+/** Handles the token of an attempt that just ended: an identical retry is accepted again. */
 function outcomeAgain({ run }: JobRecord, said: WordOfWorker): Outcome['type'] {
   const last = run.attempts.at(-1);
   const end = last?.token === run.token ? last.end : 'released';
@@ -183,14 +183,14 @@ function outcomeAgain({ run }: JobRecord, said: WordOfWorker): Outcome['type'] {
   return isSame ? 'accepted' : 'stale';
 }
 
-/** Nothing of the transaction happens unless the job is held under this token. */
+/** True if the job is currently claimed under this token. */
 export const holds = condition({
   code: 1,
   takes: held,
   holds: (draft, { id, token }) => isHeldUnder(draft.get(jobsSlot).table.find(id), token),
 });
 
-/** Like `complete`, or the whole transaction has no effect: so what it writes is written once. */
+/** Completes a job or aborts the transaction, so its other writes take effect exactly once. */
 export const finish = operation({
   code: 8,
   takes: { ...held, result },
@@ -204,10 +204,10 @@ export const finish = operation({
   text: ({ id, token }) => `JOBS FINISH ${quoted(id)} ${token}`,
 });
 
-/** `lost`: another worker has it, or had it since, or it is gone. */
+/** `lost` means that the claim has ended or the job no longer exists. */
 const standingShape = word('held', 'cancelled', 'lost');
 
-/** Whether workers still have their jobs: so they may ask often, without an entry of the log. */
+/** Checks whether claims are still held. Workers can poll this without writing to the log. */
 export const heldBy = query({
   takes: { jobs: list(fields(held), { max: jobsPerClaimMax }) },
   gives: { standings: list(standingShape) },

@@ -1,40 +1,42 @@
 import { hashOf } from '../../common/codec/murmur3.ts';
 
-/** A batch of objects that were posted together: where it stands in the journal and in the log. */
+/** The location of a batch of journal entries in the journal and in the Raft log. */
 export type PostedBatch = {
-  /** Numbers of its first and last object; the journal counts from 1 without gap. */
+  /**
+   * Sequence number of the batch's first entry. Journal entries are numbered from 1 without gaps.
+   */
   readonly first: number;
   readonly last: number;
-  /** The log entry that holds it. */
+  /** Term of the log entry that contains the batch. */
   readonly term: number;
   readonly index: number;
 };
 
-/** What stands for the batch's id, which is not kept. */
+/** The hash of a batch ID. The ID itself is not stored. */
 export type BatchId = ReturnType<typeof hashOf>;
 export type BatchRow = { readonly id: BatchId; readonly batch: PostedBatch };
 
 const rowsMin = 1024;
 const idWords = 4;
 const numbersPerRow = 4;
-/** Slots hold places of rows, from 1 on. */
+/** A hash slot holds a row's offset plus one, so 0 marks an empty slot. */
 const emptySlot = 0;
-/** Slots for each row, so that most ids are found at their first slot. */
+/** Keeps the load factor at or below 0.5, so most lookups need one probe. */
 const slotsPerRow = 2;
 
 /**
- * The newest batches by their ids: numbers in arrays, 56 bytes each. A map of objects costs the
- * garbage collector as much per batch as all the rest of a put together.
+ * A hash table of recent batches by ID, stored in typed arrays at 56 bytes per batch. A Map of
+ * objects would cost as much in garbage collection as the rest of a put.
  *
- * An id that comes again stands for its newest batch; the row of the older one stays in line, so
- * that who restores a capture forgets the same rows at the same time.
+ * A reused ID maps to its newest batch. The older row stays in the ring buffer, so that a replica
+ * restored from a snapshot evicts the same rows at the same time.
  */
 export class BatchTable {
   readonly #rowsMax: number;
   #ids = new Uint32Array(idWords * rowsMin);
   #numbers = new Float64Array(numbersPerRow * rowsMin);
   #slots = new Uint32Array(slotsPerRow * rowsMin);
-  /** Rows count on; each stands at its number modulo the size of the arrays, a power of two. */
+  /** Ring buffer bounds. A row's offset is its number modulo the capacity, a power of two. */
   #oldest = 0;
   #next = 0;
 
@@ -75,7 +77,7 @@ export class BatchTable {
     this.#slots[this.#slotOf(id)] = place + 1;
   }
 
-  /** All rows as they are now, the oldest first. */
+  /** Returns a point-in-time copy of all rows, oldest first. */
   capture(): Iterable<BatchRow> {
     const [ids, numbers, capacity] = [this.#ids.slice(), this.#numbers.slice(), this.#capacity];
     const [oldest, next] = [this.#oldest, this.#next];
@@ -95,7 +97,7 @@ export class BatchTable {
     return row % this.#capacity;
   }
 
-  /** The slot of the id, or the empty one where it would stand. */
+  /** Returns the slot that holds the ID, or the empty slot for inserting it (linear probing). */
   #slotOf(id: BatchId): number {
     const mask = this.#slots.length - 1;
     for (let slot = id[0] & mask; ; slot = (slot + 1) & mask) {
@@ -108,11 +110,11 @@ export class BatchTable {
     const place = this.#placeOf(this.#oldest);
     const slot = this.#slotOf(idAt(this.#ids, place));
     this.#oldest += 1;
-    // Else its id has come again since, and stands for a newer batch.
+    // If the slot points elsewhere, a newer batch has reused the ID.
     if (this.#slots[slot] === place + 1) this.#empty(slot);
   }
 
-  /** Closes the gap for those that had to go past the slot. */
+  /** Clears a slot by backward-shift deletion, which keeps probe sequences intact. */
   #empty(emptied: number): void {
     const slots = this.#slots;
     const mask = slots.length - 1;
@@ -121,7 +123,7 @@ export class BatchTable {
       const next = slots[slot] ?? emptySlot;
       if (next === emptySlot) break;
       const home = (this.#ids[idWords * (next - 1)] ?? 0) & mask;
-      // It stays where it is if the way from its home to it does not lead over the gap.
+      // An entry stays in place unless its probe sequence crosses the gap.
       if (((slot - home) & mask) < ((slot - gap) & mask)) continue;
       slots[gap] = next;
       gap = slot;

@@ -24,10 +24,10 @@ import { type BatchId, BatchTable } from './batch-table.ts';
 import { PlaceTable } from './position-table.ts';
 
 /**
- * The objects that people have posted, numbered from 1 in the order of the log.
+ * The journal: JSON objects appended by clients, numbered from 1 in log order.
  *
- * The objects themselves stay in the log. Kept here is what it takes to find them there, until they
- * are archived, and the newest batches by id.
+ * The entries themselves stay in the Raft log. The state holds their log positions (`places`) until
+ * they are archived, and an index of recent batches by ID.
  */
 export type JournalState = {
   readonly lastSeq: number;
@@ -35,7 +35,9 @@ export type JournalState = {
   readonly byBatchId: BatchTable;
 };
 
-/** Batches that are found by their id; of older ones only the objects are. */
+/**
+ * Number of recent batches that can be looked up by ID. Older entries remain readable by number.
+ */
 export const rememberedBatchesMax = 100_000;
 export const batchIdMaxBytes = 256;
 const batchRowBytes = 56;
@@ -52,7 +54,7 @@ export const journalSlot: Slot<JournalState, 'journal'> = {
 
 const batchId = identifier({ max: batchIdMaxBytes });
 
-/** Appends a JSON array of objects to the journal, as it was posted. */
+/** Appends a JSON array of objects to the journal, exactly as submitted. */
 const append = operation({
   code: 1,
   takes: { batchId, count: count({ min: 1 }), data: bytes() },
@@ -86,7 +88,7 @@ const placeRow = fields({
 });
 const placed = { first: count(), last: count(), term: count(), index: count() };
 
-/** What has become of a batch, by the id that its answer named. */
+/** Looks up a committed batch by its ID. */
 const batch = query({
   takes: { batchId },
   gives: { found: optional(fields(placed)), rememberedCount: count() },
@@ -96,14 +98,16 @@ const batch = query({
   }),
 });
 
-/** Objects from a number on. They lie in the log and in the archive, so the host answers. */
+/**
+ * Reads entries from a sequence number. The host serves this query from the log and the archive.
+ */
 const entries = query({
   takes: { from: count({ min: 1 }), limit: count({ max: pageMaxEntries }) },
   gives: {
     entries: list(fields({ seq: count(), term: count(), data: bytes() })),
-    /** Number of the last one that exists; 0 when there is none. */
+    /** Sequence number of the latest entry, or 0 if there is none. */
     lastSeq: count(),
-    /** Number of the oldest one that is still kept. */
+    /** Sequence number of the oldest retained entry. */
     firstKept: count(),
   },
 });
@@ -116,7 +120,7 @@ const hashShape: Shape<BatchId> = {
   read: reader => [word.read(reader), word.read(reader), word.read(reader), word.read(reader)],
 };
 
-/** Objects that people post, in the order of the log. */
+/** The journal state machine: an append-only sequence of JSON objects. */
 export const journal = machine(journalSlot, {
   code: 1,
   since: 1,

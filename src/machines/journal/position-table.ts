@@ -1,20 +1,20 @@
 import { firstWhere } from '../../common/collections/binary-search.ts';
-/** Where objects of the journal stand: those of one transaction. */
+/** The log position of the journal entries that one transaction appended. */
 export type JournalPlace = {
-  /** Number of the first one. */
+  /** Sequence number of the first journal entry. */
   readonly first: number;
-  /** The log entry, and the place in it of the transaction that has posted them. */
+  /** Index of the log entry. `item` is the index of the transaction within that entry. */
   readonly index: number;
   readonly item: number;
-  /** They stand in its other branch. */
+  /** Whether the append is in the transaction's failure branch. */
   readonly isOfFailure: boolean;
 };
 
 const initialRows = 1024;
 
 /**
- * Places in the order of the log: numbers in arrays, 20 bytes each. Rows are written once and
- * never changed, so a capture is three arrays and two bounds.
+ * Journal positions in log order, stored in typed arrays at 20 bytes each. Rows are immutable, so a
+ * capture needs only references to the arrays and two bounds.
  */
 export class PlaceTable {
   #firsts = new Float64Array(initialRows);
@@ -35,23 +35,23 @@ export class PlaceTable {
     this.#to += 1;
   }
 
-  /** Forgets the places in entries up to this one. */
+  /** Drops the positions up to and including this log index. */
   dropThrough(index: number): void {
     this.#from = countUpTo(this.#indexes, { from: this.#from, to: this.#to }, index);
   }
 
-  /** Places from that of object `seq` on. */
+  /** Returns the positions starting with the one that contains journal entry `seq`. */
   fromSeq(seq: number): Iterable<JournalPlace> {
     const behind = countUpTo(this.#firsts, { from: this.#from, to: this.#to }, seq);
     return this.#rows(Math.max(this.#from, behind - 1));
   }
 
-  /** Places in entries from this one on. */
+  /** Returns the positions at or after this log index. */
   fromIndex(index: number): Iterable<JournalPlace> {
     return this.#rows(countUpTo(this.#indexes, { from: this.#from, to: this.#to }, index - 1));
   }
 
-  /** All places as they are now, whatever is added or forgotten later. */
+  /** Returns a point-in-time view of all positions. */
   capture(): Iterable<JournalPlace> {
     return this.#rows(this.#from);
   }
@@ -71,7 +71,7 @@ export class PlaceTable {
     })();
   }
 
-  /** Into new arrays: a capture may still hold the old ones. */
+  /** Copies into new arrays, because a capture may still reference the old ones. */
   #grow(): void {
     const rows = Math.max(initialRows, 2 * this.size);
     const firsts = new Float64Array(rows);
@@ -86,7 +86,7 @@ export class PlaceTable {
   }
 }
 
-/** The first place in `[from, to)` with more than `limit`; the numbers there ascend. */
+/** Returns the first index in `[from, to)` whose value exceeds `limit`. Values must be sorted. */
 function countUpTo(
   numbers: Float64Array,
   { from, to }: { readonly from: number; readonly to: number },

@@ -8,17 +8,17 @@ import type { KeyRecord, KeyVersion, Tombstone, VersionLink } from './record.ts'
 import { type KeysState, keysSlot, newestRevision, trimmed } from './state.ts';
 
 /*
- * All that a transaction changes makes one revision. The keys change at once, so that its next
- * operation sees them; history gets the changes when everything has passed, each key once.
+ * All changes of one transaction share one revision. Keys change immediately, so that the next
+ * operation sees them. The history is updated at commit, with one change per key.
  */
 
 type Notes = {
-  /** What this transaction makes, if it changes anything. */
+  /** The revision that this transaction creates if it changes any key. */
   readonly revision: number;
-  /** The place of the first of its changes. */
+  /** Index of the transaction's first change in `History.changes`. */
   readonly firstPlace: number;
   readonly changes: Change[];
-  /** Keys that it has looked at without having named them. */
+  /** Number of keys that the transaction has scanned in ranges. */
   looked: number;
 };
 
@@ -30,23 +30,23 @@ function newNotes(draft: Draft): Notes {
 
 const notesOf = (draft: Draft): Notes => draft.notes(keysSlot, newNotes);
 
-/** The revision of what the transaction has changed; the newest one as long as it has nothing. */
+/** Returns the transaction's revision, or the latest revision if it has changed nothing yet. */
 export function revisionNow(draft: Draft): number {
   const { revision, changes } = notesOf(draft);
   return changes.length > 0 ? revision : revision - 1;
 }
 
-/** Keys that a transaction may look through or delete: all servers stand still meanwhile. */
+/** Maximum keys that a transaction may scan or delete, because apply blocks every server. */
 export const lookedAtMax = 100_000;
 
-/** Counts keys that the transaction looks at. */
+/** Counts scanned keys, and aborts the transaction if they exceed the limit. */
 export function look(draft: Draft, count: number): void {
   const notes = notesOf(draft);
   notes.looked += count;
   draft.demand(notes.looked <= lookedAtMax, 'rangeTooLarge');
 }
 
-/** Notes that a key changes, and tells how what it becomes is linked to what it is. */
+/** Records a change to a key, and returns the link from its new version to the previous one. */
 function touch(
   draft: Draft,
   key: ByteString,
@@ -55,7 +55,7 @@ function touch(
 ): VersionLink {
   const { revision, firstPlace, changes } = notesOf(draft);
   if (now?.modRevision === revision) {
-    // Changed by this transaction already: what was there before it stays what was there before.
+    // This transaction already changed the key, so keep the original `before` version.
     const noted = changes[now.place - firstPlace];
     if (noted !== undefined) changes[now.place - firstPlace] = { ...noted, isDelete };
     return now;
@@ -73,10 +73,7 @@ function seal(draft: Draft): void {
   draft.set(keysSlot, trimmed({ keys, deleted, history, limits, attached, liveBytes }));
 }
 
-/**
- * Puts a record under a key, under which `known` stands now. What becomes of the lease that it hung
- * on is the caller's affair.
- */
+/** Writes a key whose current record is `existing`. The caller must clean up its previous lease. */
 export function write(
   draft: Draft,
   key: ByteString,
@@ -98,8 +95,7 @@ export function write(
     jump,
     depth,
   };
-  // Part by part: `...state` makes a copy of a copy of a copy, which is of a new hidden class each
-  // time, so that V8 takes its slowest way to make it.
+  // Avoid `...state`: repeated spreads create a new hidden class each time, which is slow in V8.
   draft.set(keysSlot, {
     keys: keys.with(key, record),
     deleted: stone === undefined ? deleted : deleted.without(key),
@@ -113,14 +109,14 @@ export function write(
 
 type Gone = readonly (readonly [ByteString, KeyRecord])[];
 
-/** Removes keys that are there; they ascend. */
+/** Deletes existing keys, which must be in ascending order. */
 export function erase(draft: Draft, gone: Gone): void {
   const { keys, attached } = draft.get(keysSlot);
   const rest = keys.withoutAll(gone.map(([key]) => key));
   bury(draft, gone, { keys: rest, attached: detached(attached, gone) });
 }
 
-/** Removes all that hangs on a lease, and tells what it was. */
+/** Deletes and returns all keys attached to a lease. */
 export function eraseOfLease(draft: Draft, lease: number): Gone {
   const { keys, attached } = draft.get(keysSlot);
   const hanging = allOfLease(attached, lease);

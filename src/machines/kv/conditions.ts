@@ -19,7 +19,7 @@ function isRelated<T extends string | number>(left: T, is: Relation, right: T): 
   return is === '<' ? left < right : left > right;
 }
 
-/** Whether it holds for every key of the range; one without keys is like a key that is absent. */
+/** Whether the predicate holds for every key in the range. An empty range acts as an absent key. */
 function holdsInRange(
   draft: Draft,
   range: KeyBounds,
@@ -48,7 +48,7 @@ export const createRevision = numberOf('createRevision', 2);
 export const modRevision = numberOf('modRevision', 3);
 export const lease = numberOf('lease', 4);
 
-/** An absent key has no value: it differs from every one, and is less or more than none. */
+/** Compares values. For an absent key, only `!=` holds. */
 export const value = condition({
   code: 5,
   takes: { ...bounds, is, value: byteString() },

@@ -2,32 +2,31 @@ import type { ByteString } from '../../common/codec/byte-string.ts';
 import { Sequence } from '../../common/collections/persistent-queue.ts';
 import type { KeyVersion, VersionLink } from './record.ts';
 
-/** What one change set has made of one key. */
+/** The change to one key in one revision. */
 export type Change = {
   readonly key: ByteString;
-  /** What was there before: a record, that there was none any more, or nothing that is known. */
+  /** The previous record or tombstone. Undefined if no earlier version is retained. */
   readonly before: KeyVersion | undefined;
-  /** Nothing stands under the key afterwards. */
   readonly isDelete: boolean;
 };
 
-/** All that one transaction has changed, or the end of some leases. */
+/** The changes of one revision, made by a transaction or by lease expiry. */
 export type ChangeSet = {
-  /** Log time then. */
+  /** Log time at which the revision was created. */
   readonly nowMs: number;
-  /** The place behind its last change. */
+  /** Exclusive end index of the revision's changes in `History.changes`. */
   readonly end: number;
-  /** What it takes in memory with its changes, about. */
+  /** Estimated memory of the change set, including its changes. */
   readonly bytes: number;
 };
 
-/** The newest change sets: with them the old versions are found, and watchers are told. */
+/** The retained MVCC history, used for reads at old revisions and for watches. */
 export type History = {
-  /** By revision. */
+  /** Change sets, indexed by revision. */
   readonly sets: Sequence<ChangeSet>;
-  /** Their changes, one behind the other. */
+  /** The changes of all change sets, concatenated. */
   readonly changes: Sequence<Change>;
-  /** What it takes in memory, about. */
+  /** Estimated memory of the history. */
   readonly bytes: number;
 };
 
@@ -40,17 +39,17 @@ export const noHistory: History = {
 /** The newest revision; 0 before the first. */
 export const revisionOf = ({ sets }: History): number => sets.end - 1;
 
-/** The oldest revision that can be read: all sets behind it are there. */
+/** Returns the oldest readable revision. All change sets after it are retained. */
 export const oldestOf = ({ sets }: History): number => sets.first - 1;
 
-/** What a change, and a change set, keep in memory beside keys and values, about. */
+/** Estimated memory per change and per change set, excluding keys and values. */
 const changeOverheadBytes = 200;
 const setOverheadBytes = 64;
 
 const bytesOf = ({ key, before }: Change): number =>
   key.length + (before?.value?.length ?? 0) + changeOverheadBytes;
 
-/** With the changes of the next revision. */
+/** Returns the history with a new revision appended. */
 export function appended(
   { sets, changes, bytes }: History,
   nowMs: number,
@@ -66,7 +65,7 @@ export function appended(
   return { sets: sets.with(set), changes: all, bytes: bytes + own };
 }
 
-/** The places of the changes of a revision that is kept. */
+/** Returns the index range of a retained revision's changes. */
 export const placesOf = (
   { sets, changes }: History,
   revision: number,
@@ -75,7 +74,7 @@ export const placesOf = (
   end: sets.get(revision)?.end ?? changes.end,
 });
 
-/** How the next version of a key is linked to what was there before it. */
+/** Builds the link from a key's new version to its previous one. */
 export function linkAfter(
   history: History,
   before: KeyVersion | undefined,
@@ -88,9 +87,9 @@ export function linkAfter(
 }
 
 /**
- * Whether the two jumps that begin at the version before one of this depth are of one length: then
- * this one takes both. Their lengths follow from the depth alone, as the digits of a skew binary
- * number (1, 3, 7, 15, ...), so that nothing of the past has to be looked at for most writes.
+ * Whether the two consecutive jumps from the previous version have equal length, in which case the
+ * new version's jump spans both. The lengths are the skew binary digits of the depth (1, 3, 7, 15,
+ * ...), so most writes need no history lookup.
  */
 function isPairBefore(depth: number): boolean {
   let length = 1;
@@ -105,7 +104,7 @@ function isPairBefore(depth: number): boolean {
 const jumped = ({ changes }: History, { jump }: KeyVersion): KeyVersion | undefined =>
   changes.get(jump)?.before;
 
-/** What a key was at a revision that is kept, from its newest version. In O(log n). */
+/** Finds a key's version at a retained revision, searching back from its newest in O(log n). */
 export function versionAt(
   history: History,
   newest: KeyVersion | undefined,
@@ -123,14 +122,14 @@ export function versionAt(
 export type HistoryLimits = {
   readonly setsMax: number;
   readonly bytesMax: number;
-  /** By the clock of the log; 0: none is too old. */
+  /** Maximum age of a revision in log time, or 0 for no limit. */
   readonly ageMs: number;
 };
 
-/** What a large history is cut to: in larger pieces it costs next to nothing per write. */
+/** Compaction shrinks the history to this fraction of its limits, to amortise the cost. */
 const sharePerCut = 0.8;
 
-/** The revision that history is to be cut to, if there is too much of it. The newest set stays. */
+/** Returns the revision to compact to if a limit is exceeded. The newest change set is retained. */
 export function cutFor(history: History, { setsMax, bytesMax }: HistoryLimits): number | undefined {
   const { sets } = history;
   if (sets.length <= setsMax && history.bytes <= bytesMax) return undefined;
@@ -147,7 +146,7 @@ export function cutFor(history: History, { setsMax, bytesMax }: HistoryLimits): 
 
 const sizeOf = ({ sets }: History, revision: number): number => sets.get(revision)?.bytes ?? 0;
 
-/** Without the sets up to a revision, which is the oldest then; and the keys that they deleted. */
+/** Drops change sets up to and including `oldest`. Also returns the deletions they contained. */
 export function cut(
   history: History,
   oldest: number,
@@ -165,7 +164,7 @@ export function cut(
   return { history: rest, deletes };
 }
 
-/** The newest revision that is at least so old, if one is; of the oldest `max` ones. */
+/** Returns the newest revision created at or before `nowMs`, among the oldest `max` revisions. */
 export function revisionBefore({ sets }: History, nowMs: number, max: number): number | undefined {
   let revision = sets.first - 1;
   for (const set of sets.items()) {

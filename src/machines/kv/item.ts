@@ -9,28 +9,28 @@ export const keyMaxBytes = 1024;
 export const nameMaxBytes = 768;
 
 export const keyShape = byteString({ min: 1, max: keyMaxBytes });
-/** The end of the range that holds only the longest key is one byte longer. */
+/** A range bound. The exclusive end of a single-key range is one byte longer than the key. */
 export const boundShape = byteString({ max: keyMaxBytes + 1 });
-/** Of a type, a lock, a holder. */
+/** A content type, lock name or holder name. */
 export const nameShape = text({ min: 1, max: nameMaxBytes });
 export const typeShape = nameShape;
 export const revisionShape = count();
 
-/** A key as it is told to whoever reads, writes or watches. */
+/** A key and its metadata, as returned by reads, writes and watches. */
 const itemFields = {
   key: byteString(),
-  /** Left out where only keys are asked for. */
+  /** Omitted for keys-only requests. */
   value: optional(byteString()),
   type: typeShape,
   version: count(),
   createRevision: revisionShape,
   modRevision: revisionShape,
-  /** How long the value is. */
+  /** Size of the value in bytes. */
   bytes: count(),
   lease: optional(count()),
-  /** What the lease has left, where that is known. */
+  /** Remaining TTL of the key's lease, if known. */
   ttlMs: optional(remainingShape),
-  /** The fencing token, where the key is a lock. */
+  /** The fencing token, if the key represents a lock. */
   token: optional(count()),
 };
 export type Item = ValuesOf<typeof itemFields>;
@@ -66,5 +66,5 @@ const usualTypes = new Map(
   ].map(type => [type, type]),
 );
 
-/** The same text, once in memory for all keys that have it. */
+/** Interns common content types, so that keys share one string in memory. */
 export const internedType = (type: string): string => usualTypes.get(type) ?? type;

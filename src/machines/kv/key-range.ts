@@ -4,7 +4,7 @@ import type { range } from './read-range.ts';
 
 export type KeyRangeQuery = ValuesOf<typeof range.takes>;
 
-/** The query for all keys as they are now, with values, ascending; but for what is `wanted`. */
+/** Builds a range query. By default it reads all current keys with values, in ascending order. */
 export const keyRange = (
   wanted: Partial<KeyRangeQuery> & Pick<KeyRangeQuery, 'limit'>,
 ): KeyRangeQuery => ({

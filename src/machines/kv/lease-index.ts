@@ -3,14 +3,14 @@ import { PersistentMap } from '../../common/collections/persistent-map.ts';
 import { leaseKey } from '../leases/lease-table.ts';
 import type { KeyRecord } from './record.ts';
 
-/** Which keys hang on which lease: by the lease's number with the key behind it. */
+/** Index of the keys attached to each lease, keyed by the lease ID followed by the key. */
 export type Attached = PersistentMap<{ readonly key: ByteString }>;
 
 export const nothingAttached: Attached = PersistentMap.empty();
 
 const entryOf = (lease: number, key: ByteString): string => `${leaseKey(lease)}${key}`;
 
-/** The key hangs on `after` now, and no more on `before`; 0: on none. */
+/** Moves a key from lease `before` to lease `after`. Lease 0 means no lease. */
 export function moved(
   attached: Attached,
   key: ByteString,
@@ -21,7 +21,7 @@ export function moved(
   return after === 0 ? rest : rest.with(entryOf(after, key), { key });
 }
 
-/** Without keys that are gone. */
+/** Removes deleted keys from the index. */
 export function detached(
   attached: Attached,
   gone: Iterable<readonly [ByteString, KeyRecord]>,
@@ -31,7 +31,7 @@ export function detached(
   return attached.withoutAll(entries.sort((a, b) => (a < b ? -1 : 1)));
 }
 
-/** The keys that hang on a lease, from one on, ascending. */
+/** Yields the keys attached to a lease in ascending order, starting at `from`. */
 export function* keysOfLease(
   attached: Attached,
   lease: number,
@@ -44,18 +44,18 @@ export function* keysOfLease(
   }
 }
 
-/** All of them. */
+/** Returns all keys attached to a lease. */
 export const allOfLease = (attached: Attached, lease: number): ByteString[] =>
   attached.valuesIn(leaseKey(lease), leaseKey(lease + 1)).map(({ key }) => key);
 
-/** Without a lease and all that hangs on it. */
+/** Removes all of a lease's keys from the index. */
 export const withoutLease = (attached: Attached, lease: number): Attached =>
   attached.withoutRange(leaseKey(lease), leaseKey(lease + 1));
 
 export const attachedCount = (attached: Attached, lease: number): number =>
   attached.count(leaseKey(lease), leaseKey(lease + 1));
 
-/** What hangs on what follows from the records. */
+/** Rebuilds the index from the key records. */
 export function attachedOf(keys: PersistentMap<KeyRecord>): Attached {
   const entries: (readonly [string, { readonly key: ByteString }])[] = [];
   for (const [text, { lease }] of keys.entries()) {

@@ -20,11 +20,11 @@ import { keysIn } from './select.ts';
 import { keysSlot } from './state.ts';
 
 /*
- * A lock is a key with a lease and a token: whoever its value names holds it as long as the lease
- * lives. So is a place in the line before it, except that it has a ticket.
+ * A lock is a reserved key with a lease and a fencing token. Its value names the holder, which owns
+ * the lock until the lease ends. A waiter is stored the same way, with a ticket instead of a token.
  */
 
-/** Who waits for one lock. */
+/** Maximum number of waiters per lock. */
 const waitersMax = 1000;
 
 const token = count();
@@ -37,17 +37,17 @@ export const acquire = operation({
   takes: {
     lock: nameShape,
     holder: nameShape,
-    /** The lock has a lease of its own, of so long; or else hangs on one that is there. */
+    /** TTL of a private lease for the lock. Exactly one of `ttlMs` and `lease` must be set. */
     ttlMs: optional(ttlShape),
     lease: optional(count({ min: 1 })),
-    /** Takes a place in the line if somebody else holds it. */
+    /** Whether to join the wait queue if another client holds the lock. */
     waits: flag,
   },
   gives: {
     revision,
-    /** Undefined as long as another one holds it. */
+    /** The fencing token. Undefined while another client holds the lock. */
     token: optional(token),
-    /** The place in the line, and how many come before it. */
+    /** Identifies the entry in the wait queue. `ahead` is the number of waiters before it. */
     ticket: optional(count()),
     ahead: count(),
     lease: count(),
@@ -61,7 +61,7 @@ export const acquire = operation({
       return waitInLine(draft, lock, holder, hold);
     }
     const lease = hung(draft, held?.lease, hold);
-    // Whoever repeats it, not knowing whether it has the lock, goes on with what it has.
+    // A holder that retries after an unknown outcome keeps its existing token.
     const granted = held?.token ?? draft.nextToken();
     if (held?.lease !== lease) give(draft, lock, { value: utf8BytesOf(holder), lease }, granted);
     return { ...answer(draft, lease), token: granted, ticket: undefined, ahead: 0 };
@@ -93,9 +93,9 @@ function give(
 }
 
 /**
- * The lease on which something is to hang that may hang on one already. What was promised is never
- * cut short, and nobody here knows how much of it is left: so of two leases it is the longer one,
- * and it begins anew.
+ * Chooses the lease for a lock or waiter that may already have one. A granted TTL must never be
+ * shortened, and the state machine does not know the remaining time, so it picks the longer lease
+ * and renews it.
  */
 function hung(draft: Draft, held: number | undefined, hold: Hold): number {
   const { ttlMs, lease } = hold;
@@ -109,7 +109,7 @@ function hung(draft: Draft, held: number | undefined, hold: Hold): number {
   return held;
 }
 
-/** The lease that is asked for, with its full time. */
+/** Renews the requested lease, or grants a private one. */
 function begun(draft: Draft, { ttlMs = 1, lease }: Hold): number {
   if (lease === undefined) return grantLease(draft, { ttlMs, isPrivate: true });
   renewLease(draft, lease);
@@ -139,7 +139,7 @@ function newTicket(draft: Draft, lock: string): number {
   return draft.nextToken();
 }
 
-/** The lock is free: the first in the line whose lease lives has it at once, with its full time. */
+/** Grants a free lock to the first waiter with a live lease, and renews that lease. */
 export function passOn(draft: Draft, lock: string): void {
   for (const [key, waiter] of keysIn(draft.get(keysSlot), waitersOf(lock))) {
     if (leaseOf(draft, waiter.lease) === undefined) continue;
@@ -150,7 +150,7 @@ export function passOn(draft: Draft, lock: string): void {
   }
 }
 
-/** The lock, for whoever holds it under this token. */
+/** Returns the lock's record. Aborts unless the lock is held under this token. */
 function demandHeld(draft: Draft, lock: string, held: number): KeyRecord {
   const record = heldLock(draft, lock);
   if (record?.token !== held) throw new Aborted('staleToken');
@@ -163,7 +163,7 @@ export const renew = operation({
   gives: { revision, token, lease: count(), ttlMs: remainingShape },
   apply: (draft, { lock, token, ttlMs }) => {
     const { lease } = demandHeld(draft, lock, token);
-    // A lease that others hang on as well keeps its time.
+    // A shared lease keeps its TTL, because other keys may be attached to it.
     renewLease(draft, lease, leaseOf(draft, lease)?.isPrivate ? ttlMs : undefined);
     return { ...answer(draft, lease), token };
   },
@@ -184,13 +184,13 @@ export const release = operation({
   text: ({ lock, token }) => `RELEASE ${quoted(lock)} ${token}`,
 });
 
-/** Gives up a place in the line. */
+/** Removes a waiter from a lock's wait queue. */
 export const leave = operation({
   code: 10,
   takes: { lock: nameShape, ticket: count() },
   gives: {
     revision,
-    /** False when there is no such place any more: the lock may have been given to it. */
+    /** False if the ticket is no longer queued. The waiter may have acquired the lock. */
     hasLeft: flag,
   },
   apply: (draft, { lock, ticket }) => {
@@ -205,7 +205,7 @@ export const leave = operation({
   text: ({ lock, ticket }) => `LEAVE ${quoted(lock)} ${ticket}`,
 });
 
-/** Nothing of the transaction happens unless the lock is held under this token. */
+/** Aborts the transaction unless the lock is held under this token. */
 export const guard = operation({
   code: 11,
   takes: { lock: nameShape, token },
@@ -217,7 +217,7 @@ export const guard = operation({
   text: ({ lock, token }) => `GUARD ${quoted(lock)} ${token}`,
 });
 
-/** The lock is held, under this token. */
+/** True if the lock is held under this token. */
 export const tokenIs = condition({
   code: 6,
   takes: { lock: nameShape, token },

@@ -20,7 +20,7 @@ import { emptyHistory, parts } from './snapshot.ts';
 import { compacted, type KeysState, keysSlot, newestRevision, oldestRevision } from './state.ts';
 import { changes } from './watch.ts';
 
-/** Keys and what stands under them, now and as far back as it is kept. */
+/** The key-value state machine, with MVCC history and locks. */
 export const keys = machine(keysSlot, {
   code: 2,
   since: 1,
@@ -43,7 +43,7 @@ export const keys = machine(keysSlot, {
     nextMs: ({ history, limits }: KeysState) => {
       const oldest = history.sets.get(history.sets.first);
       if (limits.ageMs === 0 || oldest === undefined) return undefined;
-      // In larger pieces: nothing is kept for more than a quarter longer.
+      // Let the history exceed its age limit by 25%, so that compaction runs in batches.
       return oldest.nowMs + 1.25 * limits.ageMs;
     },
     end: (draft, limit) => {

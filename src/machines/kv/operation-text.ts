@@ -4,8 +4,8 @@ import { mebibyte } from '../../common/types.ts';
 import type { KeyBounds } from './reserved.ts';
 
 /*
- * Operations as lines for people, as they are typed at the prompt where there is such a command. A
- * key that is no text, which nobody can type, stands there in base64, and so does its value.
+ * Formats key operations for logs.txt, using the interactive prompt's syntax where one exists. If a
+ * key is not valid UTF-8, both key and value are written in base64.
  */
 
 type Put = {
@@ -33,7 +33,7 @@ export const addText = ({ key, by }: { readonly key: ByteString; readonly by: nu
 export const deleteText = (bounds: KeyBounds): string => boundsText('DEL', 'DEL_RANGE', bounds);
 export const rangeText = (bounds: KeyBounds): string => boundsText('GET', 'KEYS', bounds);
 
-/** Most often it is one key. */
+/** Formats a range, using the single-key command if it covers exactly one key. */
 function boundsText(one: string, many: string, { start, end }: KeyBounds): string {
   const isOne = start !== '' && end === endOfKey(start);
   const bounds = isOne ? [start] : [start, end];
@@ -47,6 +47,6 @@ const base64 = (bytes: ByteString): string => bytesOf(bytes).toString('base64') 
 const isText = (bytes: ByteString): boolean =>
   Buffer.from(textOf(bytes), 'utf8').equals(bytesOf(bytes));
 
-/** Escaped controls take six bytes, too many for a small heap if the value is large. */
+/** An escaped control character takes six bytes, so a large value could exhaust a small heap. */
 const isLargeBinary = (value: ByteString): boolean =>
   value.length > mebibyte && /[^\t\n\r -~\x80-\xff]/.test(value);

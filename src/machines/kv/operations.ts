@@ -26,9 +26,9 @@ import { isReserved, type KeyRange, rangeOf } from './reserved.ts';
 import { countIn, type FoundKey, foundIn } from './select.ts';
 import { compacted, keysSlot, newestRevision, oldestRevision, trimmed } from './state.ts';
 
-/** Keys that one operation may return. */
+/** Maximum number of keys that one operation returns. */
 const itemsMax = 10_000;
-/** Of a key that was not asked for by its name. */
+/** Result size charged for each item after the first, in addition to its key and value. */
 const itemOverheadBytes = 64;
 
 const ttl = optional(ttlShape);
@@ -40,9 +40,9 @@ export const put = operation({
     key: keyShape,
     value: byteString(),
     type: typeShape,
-    /** The key ends so long after its last renewal. */
+    /** The key expires this long after its last renewal. */
     ttlMs: ttl,
-    /** The key ends with this lease. */
+    /** The key is deleted when this lease ends. */
     lease: optional(count({ min: 1 })),
     wantsPrevious: flag,
   },
@@ -64,7 +64,7 @@ function demandPeoples(draft: Draft, key: ByteString): void {
   draft.demand(!isReserved(key), 'reservedKey');
 }
 
-/** What a key is to hang on. A lease of its own goes on, and has its full time again. */
+/** Returns the lease to attach a key to. With a TTL, an existing private lease is renewed. */
 function leaseFor(
   draft: Draft,
   before: KeyRecord | undefined,
@@ -105,7 +105,7 @@ function allIn(draft: Draft, range: KeyRange): FoundKey[] {
   return found;
 }
 
-/** Items of an answer: the first costs its value alone, for it was asked for by its name. */
+/** Builds result items and counts their size. For the first item only the value counts. */
 const items = (draft: Draft, found: readonly FoundKey[], withValue: boolean): Item[] =>
   found.map((one, place) => {
     if (place > 0) draft.carry(one[0].length + itemOverheadBytes);
@@ -138,7 +138,7 @@ const integerMax = 2n ** 63n - 1n;
 const integerMin = -(2n ** 63n);
 const integerPattern = /^-?\d{1,19}$/;
 
-/** Adds to a decimal whole number of 64 bits; an absent key counts as 0. What it hangs on stays. */
+/** Increments a decimal 64-bit integer. An absent key counts as 0. The key keeps its lease. */
 export const add = operation({
   code: 4,
   takes: { key: keyShape, by: integer },
@@ -160,7 +160,7 @@ export const add = operation({
 
 const kept = { ...answered, oldest: revisionShape };
 
-/** Forgets the versions that only revisions before this one show. */
+/** Discards the versions that are visible only before this revision. */
 export const compact = operation({
   code: 5,
   takes: { revision: revisionShape },
@@ -179,7 +179,7 @@ const keptNow = (draft: Draft): { readonly revision: number; readonly oldest: nu
   oldest: oldestRevision(draft.get(keysSlot)),
 });
 
-/** How much of the past is kept from now on. */
+/** Sets the history retention limits. */
 export const limit = operation({
   code: 6,
   takes: { setsMax: count({ min: 1 }), bytesMax: count({ min: 1 }), ageMs: count() },

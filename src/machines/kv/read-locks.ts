@@ -28,9 +28,9 @@ const heldLock = fields({
   holder: nameShape,
   token: count(),
   lease: count(),
-  /** What the lease has left, where that is known. */
+  /** Remaining TTL of the lease, if known. */
   remainingMs,
-  /** The revision since which it is held so. */
+  /** The revision at which the lock's holder or lease last changed. */
   revision: revisionShape,
   waiting: count(),
 });
@@ -51,7 +51,7 @@ const lockOf = (
   waiting: keys.count(waitersOf(name).start, waitersOf(name).end),
 });
 
-/** Who holds a lock, and the first of those who wait for it. */
+/** Returns a lock's holder and its first `limit` waiters. */
 export const lock = query({
   takes: { lock: nameShape, limit },
   gives: { found: optional(heldLock), waiters: list(waiter) },
@@ -67,7 +67,7 @@ export const lock = query({
   },
 });
 
-/** The locks that are held, in the order of their names, from one on. */
+/** Lists held locks in name order, starting at `start`. */
 export const locks = query({
   takes: { start: text({ max: nameMaxBytes }), limit },
   gives: { locks: list(heldLock), next: optional(nameShape), count: count() },
@@ -82,15 +82,15 @@ export const locks = query({
   },
 });
 
-/** What hangs on a lease: keys and locks, from one on, and how much it is altogether. */
+/** Returns one page of the keys and locks attached to a lease, and their total count. */
 export const attached = query({
   takes: { lease: count(), start: boundShape, limit },
   gives: {
     keys: list(byteString()),
     locks: list(nameShape),
-    /** Where the next page begins. */
+    /** Start key of the next page. */
     next: optional(boundShape),
-    /** Places in the lines before locks are counted too. */
+    /** Total number of attached keys, locks and lock waiters. */
     count: count(),
   },
   answer: ({ attached }: KeysState, { lease, start, limit }) => {

@@ -10,14 +10,14 @@ import { type KeyRange, rangeOf } from './reserved.ts';
 import { countIn, type FoundKey, keysIn, newestBackwards } from './select.ts';
 import { type KeysState, newestRevision, oldestRevision } from './state.ts';
 
-/** A page ends beyond this; a larger value still fits alone. */
+/** A page ends once it reaches this size, so a single larger value can still be read. */
 const pageMaxBytes = 4 * mebibyte;
 const pageMaxKeys = 10_000;
 const itemOverheadBytes = 64;
-/** Keys that one page looks at: those that it leaves out, or has to sort, are read as well. */
+/** Maximum keys scanned per page, including those that are filtered out or read for sorting. */
 const lookedAtMax = 100_000;
 
-/** Bounds of revisions; as an upper one 0 is none. */
+/** Inclusive revision bounds. An upper bound of 0 means unbounded. */
 const filters = {
   createdFrom: revisionShape,
   createdThrough: revisionShape,
@@ -29,16 +29,16 @@ type Order = { readonly sort: SortField; readonly isDescending: boolean };
 type Filter = { readonly [Name in keyof typeof filters]: number };
 type Page = { readonly items: Item[]; readonly next: ByteString | undefined; isMore: boolean };
 
-/** Keys of a range as they are, or as they were at a revision that is still kept. */
+/** Reads a key range at the latest revision or at a retained older one. */
 export const range = query({
   takes: {
     start: boundShape,
     end: boundShape,
     limit: count({ min: 1, max: pageMaxKeys }),
-    /** 0: the newest. */
+    /** The revision to read at, or 0 for the latest. */
     revision: revisionShape,
     withValues: flag,
-    /** How many there are is all that is wanted. */
+    /** Whether to return only the number of keys. */
     countOnly: flag,
     sort: word<SortField>('key', 'version', 'createRevision', 'modRevision', 'value'),
     isDescending: flag,
@@ -46,11 +46,11 @@ export const range = query({
   },
   gives: {
     items: list(itemShape),
-    /** Where the next page begins; only in ascending order of the keys. */
+    /** Start key of the next page. Set only when sorting by key in ascending order. */
     next: optional(storedKeyShape),
-    /** There are more than these. */
+    /** Whether the result was truncated. */
     isMore: flag,
-    /** All of the range, whatever the page and the filters leave out. */
+    /** Number of keys in the whole range, ignoring the limit and the filters. */
     count: count(),
     revision: revisionShape,
     oldest: revisionShape,
@@ -75,16 +75,16 @@ function demandKept(state: KeysState, revision: number): void {
   const newest = newestRevision(state);
   const oldest = oldestRevision(state);
   if (revision > newest) {
-    const detail = `revision ${revision} is not there yet; the newest is ${newest}`;
+    const detail = `revision ${revision} does not exist yet; the newest is ${newest}`;
     throw new QueryRefused('future', detail);
   }
   if (revision < oldest) {
-    const detail = `revision ${revision} is no longer kept; the oldest is ${oldest}`;
+    const detail = `revision ${revision} has been compacted; the oldest is ${oldest}`;
     throw new QueryRefused('forgotten', detail, oldest);
   }
 }
 
-/** The keys in the order that is wanted. */
+/** Returns the keys of a range in the requested order. */
 function found(
   state: KeysState,
   within: KeyRange,
@@ -94,13 +94,13 @@ function found(
   const isNewest = revision === newestRevision(state);
   if (sort === 'key' && isNewest) return newestBackwards(state, within);
   if (count > lookedAtMax) {
-    const detail = `${count} keys are too many to sort; at most ${lookedAtMax} can be`;
+    const detail = `${count} keys are too many to sort; the limit is ${lookedAtMax}`;
     throw new QueryRefused('tooLarge', detail);
   }
   const sign = isDescending ? -1 : 1;
   const isKey = sort === 'key';
   const rank = ([key, record]: FoundKey): string | number => (isKey ? key : record[sort]);
-  // Sorting keeps the order of the keys among equals.
+  // The sort is stable, so ties stay in key order.
   return [...keysIn(state, within, revision)].sort((a, b) => sign * compared(rank(a), rank(b)));
 }
 

@@ -1,36 +1,36 @@
 import type { ByteString } from '../../common/codec/byte-string.ts';
 
-/** Where a version of a key stands among the others of its key. */
+/** Links one version of a key to its earlier versions. */
 export type VersionLink = {
-  /** The change set that has made it. */
+  /** The revision that created this version. */
   readonly modRevision: number;
-  /** The change that has made it, and that knows the version before it. */
+  /** Index in `History.changes` of the change that created this version from the previous one. */
   readonly place: number;
   /**
-   * The change that knows a version far before it: from version to version a reader gets to any of
-   * n in O(log n) steps (Myers 1983). Numbers, not references: what is compacted is forgotten by
-   * dropping the oldest changes, without a look at the keys that they have changed.
+   * Skip pointer to a change that holds a much older version, so that any of n versions is
+   * reachable in O(log n) steps (Myers 1983). It is an index rather than a reference, so compaction
+   * can drop old changes without visiting their keys.
    */
   readonly jump: number;
-  /** Versions before it, forgotten or not. */
+  /** Number of earlier versions, including compacted ones. */
   readonly depth: number;
 };
 
-/** What stands under a key. */
+/** A key's value and metadata. */
 export type KeyRecord = VersionLink & {
   readonly value: ByteString;
-  /** The content type of the value, as it was posted. */
+  /** The content type of the value, as supplied by the client. */
   readonly type: string;
   /** Writes since the key was created, the first included. */
   readonly version: number;
   readonly createRevision: number;
-  /** The lease that it hangs on; 0: none. */
+  /** ID of the lease that the key is attached to, or 0 for none. */
   readonly lease: number;
-  /** The fencing token, where the key is a lock; else 0. */
+  /** The fencing token if the key represents a lock, otherwise 0. */
   readonly token: number;
 };
 
-/** From its revision on there is nothing under the key. */
+/** Marks a key as deleted from `modRevision` on. */
 export type Tombstone = VersionLink & { readonly value: undefined };
 
 export type KeyVersion = KeyRecord | Tombstone;

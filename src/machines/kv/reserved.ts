@@ -6,20 +6,20 @@ import {
 } from '../../common/codec/byte-string.ts';
 
 /*
- * Keys that begin with byte 0 are the cluster's own: locks, and who waits for them. They come
- * before all others, so that a range without a start, which begins behind them, leaves them out.
+ * Keys that start with byte 0 are reserved for locks and their waiters. They sort before all user
+ * keys, and a range with no start begins after them.
  */
 
-/** The first key that people can have. */
+/** The smallest key that is not reserved. */
 export const firstOfPeople = '\u0001' as ByteString;
 export const isReserved = (key: string): boolean => key.charCodeAt(0) === 0;
 
-/** A range as it is asked for: an empty `start` is before all keys, an empty `end` behind them. */
+/** A range as sent by a client. An empty `start` or `end` means unbounded. */
 export type KeyBounds = { readonly start: ByteString; readonly end: ByteString };
-/** A part of the key space. Without `end` it goes to the last key. */
+/** The half-open range `[start, end)`. An undefined `end` means unbounded. */
 export type KeyRange = { readonly start: ByteString; readonly end: ByteString | undefined };
 
-/** The range that a person means: none of it is reserved. */
+/** Converts client bounds to a range. An empty start skips the reserved keys. */
 export const rangeOf = ({ start, end }: KeyBounds): KeyRange => ({
   start: start === '' ? firstOfPeople : start,
   end: end === '' ? undefined : end,
@@ -36,7 +36,7 @@ const rangeOfPrefix = (prefix: ByteString): KeyRange => ({
   end: endOfPrefix(prefix),
 });
 
-/** The key that is the lock of this name. */
+/** Returns the reserved key that stores a lock. */
 export const lockKey = (name: string): ByteString => `${locks}${utf8BytesOf(name)}` as ByteString;
 export const allLocks = rangeOfPrefix(locks);
 export const allWaiters = rangeOfPrefix(waiters);
@@ -48,13 +48,13 @@ export const lockName = (key: ByteString): string =>
 const hex = (number: number, digits: number): string => number.toString(16).padStart(digits, '0');
 const ticketDigits = 14;
 
-/** The length in front tells names apart of which one begins like the other. */
+/** Returns the key prefix of a lock's waiters. The length separates names that share a prefix. */
 function lineOf(name: string): ByteString {
   const bytes = utf8BytesOf(name);
   return `${waiters}${hex(bytes.length, 4)}${bytes}` as ByteString;
 }
 
-/** The key of a place in the line before a lock: places sort as they were taken. */
+/** Returns the reserved key of a waiter. The keys sort by ticket, which is arrival order. */
 export const waiterKey = (name: string, ticket: number): ByteString =>
   `${lineOf(name)}${hex(ticket, ticketDigits)}` as ByteString;
 export const waitersOf = (name: string): KeyRange => rangeOfPrefix(lineOf(name));

@@ -6,11 +6,11 @@ import { type KeysState, newestRevision } from './state.ts';
 
 export type FoundKey = readonly [key: ByteString, record: KeyRecord];
 
-/** Most ranges are one key, which is looked up. */
+/** Whether the range covers exactly one key, which allows a direct lookup. */
 const isOneKey = ({ start, end }: KeyRange): boolean =>
   end !== undefined && end.length === start.length + 1 && end === endOfKey(start);
 
-/** The first keys of a range, as they are now. */
+/** Returns the first `limit` keys of a range at the latest revision. */
 export function foundIn(state: KeysState, range: KeyRange, limit: number): FoundKey[] {
   const found: FoundKey[] = [];
   if (limit === 0) return found;
@@ -21,7 +21,7 @@ export function foundIn(state: KeysState, range: KeyRange, limit: number): Found
   return found;
 }
 
-/** The keys of a range, ascending: as they are now, or were at a revision that is kept. */
+/** Yields the keys of a range in ascending order, at the latest or a retained revision. */
 export function* keysIn(
   state: KeysState,
   range: KeyRange,
@@ -48,7 +48,7 @@ function* newestIn({ keys }: KeysState, { start, end }: KeyRange): Generator<Fou
   }
 }
 
-/** The newest keys of a range, descending. */
+/** Yields the current keys of a range in descending order. */
 export function* newestBackwards(
   { keys }: KeysState,
   { start, end }: KeyRange,
@@ -59,7 +59,7 @@ export function* newestBackwards(
   }
 }
 
-/** Keys that are there, and those that are gone and not yet forgotten, ascending. */
+/** Yields the live keys and tombstones of a range, merged in ascending order. */
 function* everKnownIn(
   { keys, deleted }: KeysState,
   { start, end }: KeyRange,
@@ -78,7 +78,7 @@ function* everKnownIn(
   }
 }
 
-/** How many keys a range has, or had. */
+/** Counts the keys of a range at a revision. */
 export function countIn(
   state: KeysState,
   range: KeyRange,
@@ -89,7 +89,7 @@ export function countIn(
   const count = keys.count(range.start, range.end);
   if (revision >= newestRevision(state)) return count;
   const { from } = placesOf(history, revision + 1);
-  // Whichever is less: to look at all that may have been there, or at all that has changed since.
+  // Choose the cheaper scan: the range's keys and tombstones, or the changes since the revision.
   const known = count + deleted.count(range.start, range.end);
   if (known < history.changes.end - from) return lengthOf(keysIn(state, range, revision));
   let change = 0;

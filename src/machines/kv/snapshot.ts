@@ -30,7 +30,7 @@ import { type KeysState, usualLimits } from './state.ts';
 
 const keyShape = byteString();
 
-/** By hand: a million records share a few content types, each of which is kept once. */
+/** Hand-written in order to intern content types, which a million records may share. */
 const recordShape: Shape<KeyRecord> = {
   write: (writer: ByteWriter, record: KeyRecord): void => {
     keyShape.write(writer, record.value);
@@ -99,7 +99,7 @@ function mapOf<Row extends { readonly key: ByteString }, Value extends object>(
   return PersistentMap.fromSorted(entries());
 }
 
-/** Where history begins; then its change sets, each in front of its changes. */
+/** The history is stored as a start row, then each change set followed by its changes. */
 type HistoryRow =
   | { readonly is: 'start'; readonly oldest: number; readonly place: number }
   | { readonly is: 'set'; readonly nowMs: number }
@@ -161,7 +161,7 @@ function historyOf(rows: readonly HistoryRow[]): History {
   return history;
 }
 
-/** Without a past; the next change set is the one behind `oldest`. */
+/** Returns an empty history whose next revision is `oldest + 1`. */
 export const emptyHistory = ({
   oldest,
   place,
