@@ -39,7 +39,7 @@ export const handMutants: readonly Mutant[] = [
   ),
   handMutant(
     'a start with an empty directory wipes the old text log',
-    inFile(records, 'isNew && sizeOf(path) > 0', '!isNew && sizeOf(path) > 1e9'),
+    inFile(records, 'isNew && fileSize(path) > 0', '!isNew && fileSize(path) > 1e9'),
   ),
   handMutant(
     'the text log that was kept aside is written over by the next one',

@@ -1,7 +1,8 @@
-import { existsSync, renameSync, statSync } from 'node:fs';
+import { existsSync } from 'node:fs';
 import { appendFile } from 'node:fs/promises';
 import { dirname } from 'node:path';
 import { makeFolder } from '../../common/platform/make-directory.ts';
+import { rotateIfFull } from '../../common/platform/rotate-file.ts';
 import { mebibyte } from '../../common/types.ts';
 
 const flushEveryMs = 500;
@@ -42,8 +43,7 @@ export class CsvFile {
   }
 
   async #write(rows: string): Promise<void> {
-    const isFull = existsSync(this.#path) && statSync(this.#path).size > fileMaxBytes;
-    if (isFull) renameSync(this.#path, `${this.#path}.1`);
+    rotateIfFull(this.#path, `${this.#path}.1`, fileMaxBytes);
     const header = existsSync(this.#path) ? '' : this.#header;
     await appendFile(this.#path, header + rows, { mode: 0o600 });
   }

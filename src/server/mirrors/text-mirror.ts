@@ -4,7 +4,6 @@ import {
   existsSync,
   readdirSync,
   renameSync,
-  statSync,
   truncateSync,
   writeFileSync,
 } from 'node:fs';
@@ -14,6 +13,7 @@ import type { ClusterEvent } from '../../common/events/cluster-event.ts';
 import { escapeControls } from '../../common/events/control-characters.ts';
 import { numberOf, ProtocolSentences } from '../../common/events/dump-messages.ts';
 import { makeFolder } from '../../common/platform/make-directory.ts';
+import { fileSize, rotateIfFull } from '../../common/platform/rotate-file.ts';
 import { mebibyte } from '../../common/types.ts';
 import type { Entry, LogIndex, NodeId, Term } from '../../consensus/state/types.ts';
 import type { Command } from '../../machines/runtime/command.ts';
@@ -160,11 +160,11 @@ export class TextRecords {
       for (const name of readdirSync(this.#folder)) {
         if (name.endsWith('.txt')) chmodSync(this.#path(name), fileMode);
       }
-      if (sizeOf(this.#path('logs.txt')) > logMaxBytes) {
+      if (this.#rotateIfFull('logs', logMaxBytes)) {
         this.#beginLogAnew({ index: lineCount, term: this.#standing().term });
       }
       const path = this.#path('logs.txt');
-      const kept = isNew && sizeOf(path) > 0 ? this.#keepAside() : undefined;
+      const kept = isNew && fileSize(path) > 0 ? this.#keepAside() : undefined;
       this.#append('logs.txt', []);
       truncateSync(path, measureLogPrefix(path, lineCount, snapshotWord));
       this.#append('dump.txt', []);
@@ -204,15 +204,16 @@ export class TextRecords {
     this.#logLines = [];
     this.#dumpLines = [];
     this.#writeMetadata();
-    if (sizeOf(this.#path('logs.txt')) > logMaxBytes) this.#beginLogAnew(this.#last);
-    if (statSync(this.#path('dump.txt')).size <= dumpMaxBytes) return;
-    renameSync(this.#path('dump.txt'), this.#path('dump.1.txt'));
-    this.#append('dump.txt', []);
+    if (this.#rotateIfFull('logs', logMaxBytes)) this.#beginLogAnew(this.#last);
+    if (this.#rotateIfFull('dump', dumpMaxBytes)) this.#append('dump.txt', []);
+  }
+
+  #rotateIfFull(name: 'logs' | 'dump', maxBytes: number): boolean {
+    return rotateIfFull(this.#path(`${name}.txt`), this.#path(`${name}.1.txt`), maxBytes);
   }
 
   /** The older file is kept until this one is as long. */
   #beginLogAnew({ index, term }: { readonly index: number; readonly term: number }): void {
-    renameSync(this.#path('logs.txt'), this.#path('logs.1.txt'));
     this.#write('logs.txt', `${snapshotWord} ${index} ${term}\n`);
   }
 
@@ -260,5 +261,3 @@ function effectWord(item: AppliedItem | undefined): string {
   const { type } = item.result;
   return type === 'done' || type === 'remembered' ? 'REPEATED ' : 'REFUSED ';
 }
-
-const sizeOf = (path: string): number => statSync(path, { throwIfNoEntry: false })?.size ?? 0;

@@ -1,4 +1,7 @@
+import type { NodeId } from '../../consensus/state/types.ts';
 import type { ClientToServerHandlers } from '../../transport/generated/gossipraft/ClientToServer.ts';
+import type { TransferLeadershipReply } from '../../transport/generated/gossipraft/TransferLeadershipReply.ts';
+import type { TransferLeadershipRequest__Output as TransferRequest } from '../../transport/generated/gossipraft/TransferLeadershipRequest.ts';
 import type { GrpcService } from '../../transport/grpc/grpc-server.ts';
 import { ClientToServer } from '../../transport/grpc/proto-definitions.ts';
 import type { ServerContext } from '../core/server-context.ts';
@@ -6,14 +9,13 @@ import { ackEntries } from './ack-entries.ts';
 import { backup } from './backup.ts';
 import { changeMembers } from './change-members.ts';
 import { describeServer } from './describe-server.ts';
-import { conversing, type Guard, streaming, unary } from './handlers.ts';
+import { conversing, type Guard, streaming, type Unary, unary } from './handlers.ts';
 import { createLegacyRejecter, isLegacyRequest, removedRpcService } from './legacy-clients.ts';
 import { openSession } from './open-session.ts';
 import { putEntries } from './put-entries.ts';
 import { queries } from './queries.ts';
 import { query } from './query.ts';
-import { wrongCluster } from './rejections.ts';
-import { transferLeadership } from './transfer-leadership.ts';
+import { notLeader, refusedByCore, wrongCluster } from './rejections.ts';
 import { watch } from './watch.ts';
 import { work } from './work.ts';
 
@@ -55,3 +57,18 @@ export function clientService(
     DescribeServer: unary(guard, describeServer(context)),
   };
 }
+
+/** TransferLeadership: to a voter, or to the best one. */
+const transferLeadership =
+  ({ requests, host }: ServerContext): Unary<TransferRequest, TransferLeadershipReply> =>
+  ({ to }, reply) => {
+    const { role, leader } = host.view();
+    if (role !== 'leader') {
+      reply({ refused: notLeader(leader) });
+      return;
+    }
+    requests.transferLeadership((to || undefined) as NodeId | undefined, answer => {
+      if (answer.type === 'transferred') reply({ isDone: true });
+      else reply({ refused: refusedByCore(answer) });
+    });
+  };
