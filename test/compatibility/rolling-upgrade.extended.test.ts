@@ -1,8 +1,8 @@
 import { join } from 'node:path';
 import { pathToFileURL } from 'node:url';
 import type { ExecutionContext } from 'ava';
-import * as currentSdk from '../../src/client/index.ts';
-import { knownLevel } from '../../src/machines/transaction.ts';
+import { knownLevel } from '../../src/machines/runtime/transaction.ts';
+import * as currentSdk from '../../src/sdk/client.ts';
 import { testUnless } from '../fixtures/prerequisites.ts';
 import { buildRelease, missingRelease } from '../fixtures/release-build.ts';
 import { TestCluster } from '../fixtures/test-cluster.ts';
