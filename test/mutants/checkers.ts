@@ -16,6 +16,7 @@ const listsOfRooms: Readonly<Record<string, readonly List[]>> = {
   host: ['host', 'storage'],
   orchestrator: ['host'],
   common: ['host'],
+  machines: ['host'],
   formats: ['storage'],
   storage: ['storage'],
 };
