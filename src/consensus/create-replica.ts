@@ -22,12 +22,12 @@ export type ReplicaOptions = {
   readonly persistent: PersistentState;
   readonly timings: Timings;
   readonly limits: Limits;
-  /** Different on every server, or they would campaign at the same moments. */
+  /** Seeds the randomized election timeouts. Must differ between servers to avoid split votes. */
   readonly seed: number;
   readonly now: MonotonicMs;
 };
 
-/** Of a directory that has never been used. */
+/** The metadata of a new data directory. */
 export const nothingRemembered: Remembered = {
   leaseOwedMs: 0,
   isDeparted: false,
@@ -38,10 +38,10 @@ export const nothingRemembered: Remembered = {
   removedFrom: undefined,
 };
 
-/** Before every configuration. */
+/** A configuration ID that sorts before every real one. */
 const noConfig: ConfigId = { term: 0 as Term, version: 0 };
 
-/** A server as it stands right after its start, from what its disk holds. */
+/** Creates a replica at startup from the state on disk. */
 export function createReplica(options: ReplicaOptions): Replica {
   const { identity, persistent, timings, now } = options;
   const random = { value: options.seed | 0 };
@@ -84,7 +84,7 @@ export function createReplica(options: ReplicaOptions): Replica {
       supportedAt: now,
       hadTurnAt: new Map(),
     },
-    // Before the first round of our term; so that after a restart its next one counts as news.
+    // Start at round 0, so that the first round seen after a restart counts as new.
     evidence: { seen: { term: persistent.term, round: 0 }, seenAt: now, goneAt: never },
     leases: leasesAtBoot(persistent, timings, now),
     freshness: { horizon: undefined, clockTrustedSince: never },
@@ -107,9 +107,9 @@ const pullingAtBoot = (now: MonotonicMs): Pulling => ({
 });
 
 /**
- * Whoever has a configuration goes on as a follower. But one that has left and is started again
- * waits like a newcomer, until a configuration of after its departure awaits it: then it comes back
- * with all that its disk holds.
+ * Returns the membership state at startup. A server with a configuration starts as a follower. A
+ * removed server starts in the `fresh` role and waits until a later configuration adds it again; it
+ * then rejoins with its existing vote and log.
  */
 function membershipAtBoot(
   { config, remembered }: PersistentState,
@@ -133,7 +133,7 @@ function membershipAtBoot(
   };
 }
 
-/** Is everything still there that was committed when this server looked last? */
+/** Whether the log or the snapshot still covers the last saved commit position. */
 function isWholeAtBoot({ applied, remembered }: PersistentState, log: Log): boolean {
   const { committed = noPosition } = remembered;
   return committed.index <= Math.max(applied.index, log.base.index) || holds(log, committed);
@@ -161,13 +161,16 @@ function recoveryAtBoot(persistent: PersistentState, log: Log, now: MonotonicMs)
   };
 }
 
-/** Whoever has seen a round before it was restarted still owes its leader the whole lease. */
+/**
+ * Returns the lease state at startup. A server that saw a round before it restarted must assume
+ * that the leader's full lease is still to run.
+ */
 function leasesAtBoot(
   { remembered, term }: PersistentState,
   { leaseMs }: Timings,
   now: MonotonicMs,
 ): LeaseDebts {
-  // A directory that did not keep it may have seen rounds in any term that it has lived in.
+  // Older data directories do not store the duration. Assume a lease if there was ever a term.
   const leaseOwedMs = remembered.leaseOwedMs ?? (term > 0 ? leaseMs : 0);
   const isOwing = leaseOwedMs > 0;
   return {

@@ -1,7 +1,8 @@
 /*
- * The protocol's one door: a replica is made, takes steps at its deadlines and whenever something
- * happens, and may be looked at. Beside it, others import only types, how positions and members
- * compare (position, quorum, config, incarnation), and the invariants. A house test sees to it.
+ * Public API of the consensus core: create a replica, call `step` on every event and deadline, and
+ * read its state through `view`. Other modules may also import types, the invariants and the pure
+ * helpers for positions, quorums, cluster identity and incarnations. An architecture test enforces
+ * this.
  */
 
 export { createReplica, nothingRemembered, type ReplicaOptions } from './create-replica.ts';

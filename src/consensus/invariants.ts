@@ -3,10 +3,10 @@ import { comparePositions } from './state/position.ts';
 import type { Replica } from './state/replica.ts';
 import type { NodeId, Position, Role, Term } from './state/types.ts';
 
-/* For those who judge a replica from outside: simulations look at its log, too. */
+/* Re-exported for the simulation checkers, which inspect the log. */
 export { holds, lastPosition, termAt } from './state/log.ts';
 
-/** What is true of every replica at every moment; the texts of those that are violated. */
+/** Checks the invariants of a single replica and returns a message for each violated one. */
 export function violationsOf(replica: Replica): string[] {
   const violations: string[] = [];
   const expect = (holds: boolean, invariant: string): void => {
@@ -14,34 +14,34 @@ export function violationsOf(replica: Replica): string[] {
   };
   const { commit, log, role } = replica;
   const last = lastPosition(log);
-  expect(last.term <= replica.term, 'I3: no entry is of a later term than the current one');
+  expect(last.term <= replica.term, 'I3: no entry has a term above the current term');
   expect(commit.index <= last.index, 'I7: the commit position lies within the log');
   expect(termAt(log, commit.index) === commit.term, 'I7: the committed entry is in the log');
-  expect(replica.durableIndex <= last.index, 'I8: only what was appended is durable');
+  expect(replica.durableIndex <= last.index, 'I8: the durable index lies within the log');
   expect(replica.applyIndex <= commit.index, 'I6: only committed entries are applied');
   expect(replica.applyIndex <= replica.durableIndex, 'only durable entries are applied');
-  expect((role === 'leader') === (replica.leadership !== undefined), 'leadership is the leader’s');
+  expect((role === 'leader') === (replica.leadership !== undefined), 'leader state exists only on a leader');
   expect(
     role !== 'leader' || replica.pulling.stream === undefined,
-    'I4: a leader pulls from nobody',
+    'I4: a leader has no sync source',
   );
-  expect(role !== 'leader' || replica.vote === replica.identity.id, 'a leader has its own vote');
-  expect(log.tailBytes === sizeOfAll(log.tail), 'the bytes of the tail are counted');
+  expect(role !== 'leader' || replica.vote === replica.identity.id, 'a leader has voted for itself');
+  expect(log.tailBytes === sizeOfAll(log.tail), 'tailBytes equals the size of the log tail');
   const configTerm = replica.config?.id.term ?? 0;
-  expect(configTerm <= replica.term, 'I12: no configuration is of a later term than the current');
+  expect(configTerm <= replica.term, 'I12: the configuration term is at most the current term');
   expect(
     role !== 'leader' || configTerm === replica.term,
-    'I12: a leader’s configuration is its own',
+    'I12: a leader’s configuration has the leader’s term',
   );
   const runs = log.runs;
   expect(
     runs.every((run, place) => place === 0 || run.term > (runs[place - 1]?.term ?? run.term)),
-    'I3: terms grow from run to run',
+    'I3: terms never decrease along the log',
   );
   return violations;
 }
 
-/** What is compared between two moments of one replica. */
+/** The replica fields that `findRegressions` compares between two points in time. */
 export type Landmarks = {
   readonly term: Term;
   readonly vote: NodeId | undefined;
@@ -62,19 +62,21 @@ export const landmarksOf = (replica: Replica): Landmarks => ({
   sequence: replica.ownFact.sequence,
 });
 
-/** What may never happen from one moment to a later one within the same boot. */
+/**
+ * Returns a message for each monotonicity invariant violated between two samples of the same boot.
+ */
 export function regressionsBetween(before: Landmarks, after: Landmarks): string[] {
   const violations: string[] = [];
   const expect = (holds: boolean, invariant: string): void => {
     if (!holds) violations.push(invariant);
   };
   const isSameTerm = before.term === after.term;
-  expect(after.term >= before.term, 'I7: the term only grows');
-  expect(after.commit.index >= before.commit.index, 'I7: the commit index only grows');
-  expect(after.sequence >= before.sequence, 'I7: the sequence of facts only grows');
+  expect(after.term >= before.term, 'I7: the term never decreases');
+  expect(after.commit.index >= before.commit.index, 'I7: the commit index never decreases');
+  expect(after.sequence >= before.sequence, 'I7: the fact sequence never decreases');
   expect(
     !isSameTerm || before.vote === undefined || after.vote === before.vote,
-    'I10: a vote is given once per term',
+    'I10: the vote does not change within a term',
   );
   const ledThroughout = isSameTerm && before.role === 'leader' && after.role === 'leader';
   expect(

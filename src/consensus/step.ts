@@ -31,13 +31,13 @@ import type { Effect, Event, Message, MonotonicMs } from './state/types.ts';
 import { onTick } from './tick.ts';
 
 /**
- * Advances the protocol by one event. The same replica, event and time give the same effects. It
- * never waits, and no input makes it throw.
+ * Applies one event to the replica and returns the effects for the host to run. It is deterministic
+ * and synchronous, and no input makes it throw.
  */
 export function step(replica: Replica, event: Event, now: MonotonicMs): Effect[] {
   const turn: Turn = { now, effects: [], outbox: [] };
   if (!replica.isOutdated) handle(replica, turn, event);
-  // Nothing is said any more: every word would be believed.
+  // A rolled-back server must send nothing, because peers would trust its stale state.
   if (replica.isOutdated) return [...turn.effects, haltOutdated(replica)];
   settle(replica, turn);
   seal(replica, turn);
@@ -147,11 +147,13 @@ function onMembersMessage(replica: Replica, turn: Turn, peer: Peer, body: Messag
   }
 }
 
-/** Draws the conclusions of whatever has changed; each of them may be drawn at any time. */
+/**
+ * Makes all progress that the current state allows. Each of these calls is safe after any event.
+ */
 function settle(replica: Replica, turn: Turn): void {
   if (replica.role === 'leader') {
     endDeferral(replica, turn);
-    // Before the commit: who decides on it is then known for the whole turn.
+    // Change the membership first, so that the rest of the step uses one set of voters.
     advanceMembership(replica, turn);
     advanceCommit(replica, turn);
     advanceTransfer(replica, turn);
@@ -179,7 +181,9 @@ function findSource(replica: Replica, turn: Turn): void {
   openPull(replica, turn, choice.source, lastPosition(replica.log));
 }
 
-/** Messages leave last: what they say is then true, and durable where it must be. */
+/**
+ * Queues messages as the step's last effects, so that the state they carry is final and persisted.
+ */
 function seal(replica: Replica, turn: Turn): void {
   if (turn.outbox.length === 0) return;
   publish(replica, turn.now);

@@ -18,14 +18,14 @@ import { type Turn, tell } from './state/step-context.ts';
 import { later } from './state/time.ts';
 import type { MonotonicMs } from './state/types.ts';
 
-/** When `tick` is due next. */
+/** Returns when the host must deliver the next `tick` event. */
 export function nextDeadline(replica: Replica): MonotonicMs {
   const { heartbeatDeadline, election, leases } = replica;
   return Math.min(
     heartbeatDeadline,
     nextNewsDeadline(replica),
     mayCampaign(replica) ? election.deadline : Number.POSITIVE_INFINITY,
-    // The end of an older leader's lease: what waits for it is committed then.
+    // Deferred entries can commit as soon as the previous leader's lease ends.
     (replica.role === 'leader' ? leases.deferCommitUntil : undefined) ?? Number.POSITIVE_INFINITY,
   ) as MonotonicMs;
 }
@@ -33,7 +33,7 @@ export function nextDeadline(replica: Replica): MonotonicMs {
 const mayCampaign = (replica: Replica): boolean =>
   replica.role !== 'leader' && !replica.disk.isStalled && mayVote(replica);
 
-/** Every deadline of a replica, in one list. */
+/** Runs the heartbeat and election timers if they are due. */
 export function onTick(replica: Replica, turn: Turn): void {
   distrustLateTimer(replica, turn);
   if (turn.now >= replica.heartbeatDeadline) beat(replica, turn);
@@ -41,8 +41,8 @@ export function onTick(replica: Replica, turn: Turn): void {
 }
 
 /**
- * A server that was paused must not conclude that the others were silent: their messages may lie
- * unread behind this very tick.
+ * Postpones the election deadline after a process pause. The leader's messages may be queued behind
+ * this tick, so the silence does not show that it failed.
  */
 function distrustLateTimer(replica: Replica, turn: Turn): void {
   const { electionTimeoutMs, heartbeatIntervalMs } = replica.timings;
@@ -53,7 +53,7 @@ function distrustLateTimer(replica: Replica, turn: Turn): void {
   if (replica.election.deadline < earliest) replica.election.deadline = earliest;
 }
 
-/** What happens once per heartbeat interval. */
+/** Sends heartbeats and does the other work that is due once per heartbeat interval. */
 function beat(replica: Replica, turn: Turn): void {
   replica.heartbeatDeadline = later(turn.now, replica.timings.heartbeatIntervalMs);
   watchDisk(replica, turn);
@@ -63,7 +63,7 @@ function beat(replica: Replica, turn: Turn): void {
   forgetLongerLease(replica, turn);
   considerHopelessness(replica, turn);
   noteCommit(replica, turn);
-  // Nothing changes at a server that waits: whoever may add it must hear that it is still there.
+  // A fresh server's fact rarely changes. Republish it so that the leader sees that it is alive.
   if (replica.role === 'fresh') replica.ownFact.mustRenew = true;
   if (replica.role === 'leader') checkQuorum(replica, turn);
   if (replica.role === 'leader') considerGivingUp(replica, turn);
@@ -75,7 +75,7 @@ function beat(replica: Replica, turn: Turn): void {
     if (!isLinkUp(replica, peer.id, turn.now)) reach(turn, peer, false);
     greet(turn, peer.id);
   }
-  // Whoever is alone tells nobody; but hosts go by what is said, their own included.
+  // A single server sends no messages, but its host still reads the published fact.
   if (replica.peers.size === 0) publish(replica, turn.now);
   if (replica.role === 'preCandidate' || replica.role === 'candidate') {
     requestVotes(replica, turn);
@@ -85,7 +85,10 @@ function beat(replica: Replica, turn: Turn): void {
   keepPullAlive(replica, turn);
 }
 
-/** A disk that does not finish is as bad as one that fails: leaders stop their rounds over it. */
+/**
+ * Marks the disk as stalled while a write takes over half an election timeout. A stalled leader
+ * starts no rounds.
+ */
 function watchDisk(replica: Replica, turn: Turn): void {
   const oldest = replica.disk.unpersisted[0];
   const patienceMs = replica.timings.electionTimeoutMs / 2;

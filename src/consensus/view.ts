@@ -31,72 +31,81 @@ import type {
   WallMs,
 } from './state/types.ts';
 
-/**
- * What others may know of a replica: as of the moment at which it is asked, and without changing
- * anything. How the replica keeps it is the core's own business.
- */
+/** A live, read-only view of a replica that hides its internal representation. */
 export type View = {
   readonly identity: Identity;
   readonly timings: Timings;
   readonly cluster: ClusterReference;
-  /** The configuration that counts; undefined while this server belongs to no cluster. */
+  /** The active configuration. Undefined while this server is not in a cluster. */
   readonly config: Config | undefined;
-  /** The same, or the one under which this server has left. */
+  /** The active configuration or, for a removed server, the one that removed it. */
   readonly newestConfig: Config | undefined;
-  /** The servers that this one talks to. */
+  /** The servers that this server exchanges messages with. */
   readonly peers: readonly NodeId[];
   readonly role: Role;
   readonly term: Term;
   readonly vote: NodeId | undefined;
   readonly leader: NodeId | undefined;
   readonly commit: Position;
-  /** The newest commit index heard of; our own log may not reach it yet. */
+  /** The highest known commit index. The local log may not reach it yet. */
   readonly knownCommitIndex: LogIndex;
   readonly appliedIndex: LogIndex;
-  /** Committed and durable here, but not written down as such. */
+  /** The commit position, if its entry is durable here and the position has not been saved yet. */
   readonly unnotedCommit: Position | undefined;
-  /** Entries of this leader wait for their commit. */
+  /** Whether this server is the leader and has uncommitted entries. */
   readonly isCommitting: boolean;
-  /** Rounds that were started since the boot to confirm reads, and for nothing else. */
+  /** The number of rounds started only to confirm reads, since startup. */
   readonly readRounds: number;
-  /** Durations that began before it may have been longer than the clock tells. */
+  /** The time of the last clock jump. Durations that started earlier may be underestimated. */
   readonly clockTrustedSince: MonotonicMs;
   readonly horizon: Horizon | undefined;
-  /** How old the horizon is at most, by any clock. */
+  /** Returns an upper bound on the horizon's age, allowing for clock drift. */
   staleMs(horizon: Horizon, now: MonotonicMs): number;
   leaseRemainingMs(now: MonotonicMs): number;
-  /** Undefined when a quorum must be asked. */
+  /**
+   * Starts a lease read. Returns undefined without a valid lease; the caller then needs a quorum
+   * read.
+   */
   beginLeaseRead(now: MonotonicMs): LeaseRead | undefined;
-  /** What is left of the lease on which the read began; at 0 its answer must not leave. */
+  /** Returns the time left on the read's lease. At 0, the response must not be sent. */
   leaseReadRemainingMs(read: LeaseRead, now: MonotonicMs): number;
-  /** The stamp that an entry would get now; undefined before the first one of a leadership. */
+  /**
+   * Returns the timestamp an entry would get now, or undefined before this leader's first proposal.
+   */
   stamp(now: MonotonicMs): WallMs | undefined;
-  /** How many facts this boot has published: the next one has a greater number. */
+  /** The sequence number of this server's last published fact. */
   readonly ownSequence: number;
-  /** The newest fact of each member, as far as one was heard of. */
+  /** Returns the newest fact of each member for which one is known. */
   memberFacts(): readonly Fact[];
   /** The position at an index that is still in the log. */
   positionAt(index: LogIndex): Position;
-  /** Is it a member (or, while there is no cluster, a server of the file)? */
+  /** Whether the server is a member or, before bootstrap, is listed in the configuration file. */
   isKnown(server: Pick<Identity, 'id' | 'directoryId'>): boolean;
-  /** For a request of the host's own: it says who asks, and tells nothing. */
+  /**
+   * Builds an envelope without gossip, which only identifies the sender of a host-level request.
+   */
   envelopeTo(server: NodeId): Envelope;
-  /** Would this server believe the configuration, if the sender showed it? */
+  /**
+   * Returns why this server would reject the configuration from `sender`, or undefined if it would
+   * not.
+   */
   objectionTo(config: Config, sender: Sender): Objection | undefined;
   /**
-   * Members of which it is not known that they understand commands of a level. While the cluster
-   * only begins, voters that were never heard of do not count: they come to know what is in use.
+   * Returns the members that are not known to support the feature level. With `isBeginning` (a new
+   * cluster), voters that have not been heard from are assumed to support it.
    */
   membersBelow(
     commandLevel: number,
     cluster?: { readonly isBeginning: boolean },
   ): readonly NodeId[];
-  /** Is the leader's configuration the one that every later leader will start from? */
+  /**
+   * Whether a quorum has the leader's configuration, so that every later leader will start from it.
+   */
   readonly isConfigInstalled: boolean;
   describe(now: MonotonicMs): ReplicaDescription;
 };
 
-/** It has the identity of the replica that it shows, and nothing of its own. */
+/** Delegates to the replica and has no state of its own. */
 class ReplicaView implements View {
   readonly #replica: Replica;
 
@@ -203,7 +212,7 @@ class ReplicaView implements View {
   membersBelow(commandLevel: number, { isBeginning = false } = {}): readonly NodeId[] {
     const { config, facts, identity } = this.#replica;
     const below = config?.members.filter(({ id, isVoter }) => {
-      // Of those who found a cluster together, and not of whoever is added soon after.
+      // Assume support only for the initial voters, not for learners added soon after bootstrap.
       const unheard = isBeginning && isVoter ? commandLevel : 0;
       const { commandLevel: known = unheard } =
         id === identity.id ? identity : (facts.get(id)?.fact ?? {});

@@ -6,9 +6,9 @@ import type { NodeId } from '../state/types.ts';
 import { loseLeader } from './rounds.ts';
 
 /**
- * The peer's connection was reset, and it refuses a new one: no process is there. Or a firewall
- * says so of a server that is well: then its rounds still come, over its own connections or through
- * others, and nothing is lost but a question to the others at most.
+ * Handles a peer that reset its connection and refuses a new one, which normally means that its
+ * process has exited. If a firewall refuses on behalf of a healthy leader, its rounds still arrive
+ * over its own connections or through relays, so the cost is at most one failed pre-vote.
  */
 export function onConnectionRefused(replica: Replica, turn: Turn, id: NodeId): void {
   const peer = replica.peers.get(id);

@@ -14,17 +14,17 @@ import { considerSupport, isAcceptable, isYielding, supportOurselves } from './p
 import { startRound } from './rounds.ts';
 
 /*
- * A candidacy is a fact (role, term, last), and so is a vote: RequestVote only carries them
- * directly and at once. Like every fact they may be relayed, so a server can be elected by voters
- * that it cannot reach itself.
+ * Leader election. Candidacies (role, term, last position) and votes are part of gossip facts;
+ * RequestVote only delivers them without delay. Facts can be relayed, so a server can be elected by
+ * voters that it cannot reach directly.
  */
 
-/** How many election timeouts a candidate waits for its votes at most. */
+/** The longest a candidate waits for votes, in election timeouts. */
 const waitFactorMax = 4;
 
-/** The deadline has passed: ask whether we would be elected, without changing anything durable. */
+/** Starts a pre-vote after the election timeout expires. Changes no durable state. */
 export function startPreVote(replica: Replica, turn: Turn): void {
-  assert(mayVote(replica), 'only a voter with a whole log campaigns');
+  assert(mayVote(replica), 'only a voter with an intact log may campaign');
   if (replica.role === 'candidate') {
     replica.election.lostCount += 1;
     tell(turn, { type: 'electionLost', term: replica.term, reason: 'noMajority' });
@@ -38,16 +38,16 @@ export function startPreVote(replica: Replica, turn: Turn): void {
   replica.election.tally.clear();
   replica.election.tally.add(replica.identity.id);
   restartElectionTimer(replica, turn.now);
-  // Whoever has asked while we still believed in the leader need not ask again.
+  // Reconsider pre-vote requests that arrived while we still had a leader.
   for (const known of replica.facts.values()) considerCandidacy(replica, turn, known);
   requestVotes(replica, turn);
   countVotes(replica, turn);
 }
 
-/** Sends our candidacy to everybody who has not supported it yet. */
+/** Sends RequestVote to every member that has not yet granted its vote or pre-vote. */
 export function requestVotes(replica: Replica, turn: Turn): void {
   if (replica.role === 'preCandidate') supportOurselves(replica, turn);
-  // Said anew, so that servers that hear of us through others judge it again.
+  // Republish our fact, so that servers reached only through relays reconsider the request.
   replica.ownFact.mustRenew = true;
   for (const peer of replica.peers.keys()) {
     if (replica.election.tally.has(peer) || memberOf(replica.config, peer) === undefined) continue;
@@ -55,7 +55,7 @@ export function requestVotes(replica: Replica, turn: Turn): void {
   }
 }
 
-/** A quorum would vote for us: begin a term and ask in earnest. */
+/** Becomes a candidate: increments the term, votes for itself and requests votes. */
 function campaign(replica: Replica, turn: Turn, isTransferee = false): void {
   leaveTerm(replica);
   replica.leases.isOlderReleased = isTransferee;
@@ -63,7 +63,7 @@ function campaign(replica: Replica, turn: Turn, isTransferee = false): void {
   replica.term = (replica.term + 1) as Replica['term'];
   replica.vote = replica.identity.id;
   replica.role = 'candidate';
-  // What we would vote for depends on our log: it must not change while the votes come in.
+  // Stop pulling: voters compare their logs with ours, so it must not change during the election.
   replica.pulling.stream = undefined;
   replica.election.support = undefined;
   turn.effects.push({ type: 'persistVote', term: replica.term, vote: replica.vote });
@@ -71,9 +71,10 @@ function campaign(replica: Replica, turn: Turn, isTransferee = false): void {
 
   replica.election.tally.clear();
   replica.election.tally.add(replica.identity.id);
-  // What we owe an older leader ourselves counts like what our voters owe.
+  // Wait for an old leader's lease that we know of, as we do for those that voters report.
   deferCommit(replica, turn.now, olderLeaseMs(replica, turn.now));
-  // Votes that come from far may take longer than that: every time we wait longer for them.
+  // Back off after each lost election: votes relayed over slow links can take longer than one
+  // timeout.
   const waitMs =
     replica.timings.electionTimeoutMs * Math.min(waitFactorMax, 2 ** replica.election.lostCount);
   replica.election.deadline = later(turn.now, nextBetween(replica.random, waitMs / 2, waitMs));
@@ -82,8 +83,9 @@ function campaign(replica: Replica, turn: Turn, isTransferee = false): void {
 }
 
 /**
- * The leader transfers its leadership to us: it has ended its lease, and we hold its whole log.
- * There is nothing to ask before, and nobody to wait for (Raft dissertation §3.10).
+ * Campaigns immediately if the leader names this server as its transfer target. The leader has
+ * released its lease and we have its entire log, so there is no pre-vote and no lease to wait for
+ * (TimeoutNow, Raft dissertation §3.10).
  */
 export function considerInheritance(replica: Replica, turn: Turn, { fact }: KnownFact): void {
   const isCalled =
@@ -92,11 +94,11 @@ export function considerInheritance(replica: Replica, turn: Turn, { fact }: Know
   if (isCalled && isReady && mayVote(replica)) campaign(replica, turn, true);
 }
 
-/** Too old for a word that binds nobody; a vote counts for the whole term. */
+/** Whether a fact is too old to count as a candidacy or a pre-vote. Real votes do not expire. */
 const isOld = ({ timings }: Replica, now: MonotonicMs, { writtenAt }: KnownFact): boolean =>
   now - writtenAt >= timings.electionTimeoutMs;
 
-/** Judges a candidacy that we have heard of, directly or through others. */
+/** Decides whether to grant a vote or pre-vote to the owner of a direct or relayed fact. */
 export function considerCandidacy(replica: Replica, turn: Turn, known: KnownFact): void {
   const { fact } = known;
   if (!mayVote(replica) || isOld(replica, turn.now, known)) return;
@@ -105,17 +107,17 @@ export function considerCandidacy(replica: Replica, turn: Turn, known: KnownFact
 }
 
 /**
- * The vote itself: one per term, durable before anybody hears of it (rule 2). A vote that a crash
- * makes forgotten is given again, to another candidate: two leaders in one term.
+ * Grants at most one vote per term and persists it before any message reveals it (rule 2). A vote
+ * lost in a crash could be granted again to another candidate, electing two leaders in one term.
  */
 function considerVote(replica: Replica, turn: Turn, candidate: Fact): void {
-  // A higher term was observed before we came here; a lower one learns of ours from our answer.
+  // The caller has already adopted a higher term. A stale candidate learns our term from the reply.
   if (candidate.term !== replica.term || replica.vote === candidate.owner) return;
   if (replica.vote !== undefined || !isAcceptable(replica, candidate)) {
     denyOnce(replica, turn, candidate);
     return;
   }
-  assert(replica.role !== 'leader', 'a leader has given its vote to itself');
+  assert(replica.role !== 'leader', 'a leader must not vote for another server');
   replica.vote = candidate.owner;
   replica.leases.isOlderReleased = candidate.isTransferee;
   replica.election.support = undefined;
@@ -131,7 +133,7 @@ function denyOnce(replica: Replica, turn: Turn, candidate: Fact): void {
   tell(turn, { type: 'voteDenied', candidate: candidate.owner, term: replica.term });
 }
 
-/** Takes note of a voter that stands for us, in the vote or the pre-vote that is running. */
+/** Counts the fact's vote or pre-vote if it is for our current campaign. */
 export function considerVoter(replica: Replica, turn: Turn, known: KnownFact): void {
   const voter = known.fact;
   const own = replica.identity.id;
@@ -155,18 +157,18 @@ function countVotes(replica: Replica, turn: Turn): void {
 }
 
 function becomeLeader(replica: Replica, turn: Turn): void {
-  assert(replica.vote === replica.identity.id, 'a leader has its own vote');
+  assert(replica.vote === replica.identity.id, 'a leader must have voted for itself');
   assert(
     lastPosition(replica.log).term < replica.term,
-    'no entry of a term exists before its leader',
+    'a new leader must not already have entries of its term',
   );
-  assert(replica.config !== undefined, 'only a member is elected');
+  assert(replica.config !== undefined, 'a leader must have a configuration');
   replica.role = 'leader';
   replica.leader = replica.identity.id;
   replica.election.lostCount = 0;
   replica.election.hadTurnAt.clear();
   replica.pulling.stream = undefined;
-  // Of our term from here on: what an older leader may still make of it loses against it.
+  // Give the configuration our term, so that it supersedes any that an older leader still creates.
   const { id, clusterId: before } = replica.config;
   const clusterId = givenClusterId(replica.config);
   const config = { ...replica.config, clusterId, id: { term: replica.term, version: id.version } };
@@ -196,7 +198,7 @@ function becomeLeader(replica: Replica, turn: Turn): void {
   tell(turn, { type: 'electionWon', term: replica.term });
   const waitMs = (replica.leases.deferCommitUntil ?? turn.now) - turn.now;
   if (waitMs > 0) tell(turn, { type: 'waitingForOldLease', waitMs });
-  // Entries of older terms are committed by one of ours above them (Raft §5.4.2, §8).
+  // Append a no-op: entries of older terms commit only through one of our term (Raft §5.4.2, §8).
   appendOwn(replica, turn, [{ kind: 'noop', payload: new Uint8Array(0) }], 0 as WallMs);
   startRound(replica, turn);
   replica.heartbeatDeadline = turn.now;

@@ -9,15 +9,15 @@ import { later } from '../state/time.ts';
 import type { Event, Fact, MonotonicMs, NodeId } from '../state/types.ts';
 import { startRound } from './rounds.ts';
 
-/** Writes wait while a transferee is waited for: so not again and again. */
+/** Election timeouts between automatic transfer attempts. Each attempt blocks writes. */
 const retirementPauseTimeouts = 4;
 
 type TransferLeadership = Extract<Event, { type: 'transferLeadership' }>;
 
 /*
- * A planned change of leaders (Raft dissertation §3.10): no new writes, everything committed and on
- * the transferee's disk, the lease ended; then the transferee campaigns at once, and its voters owe
- * nothing.
+ * Leadership transfer (Raft dissertation §3.10). The leader stops accepting writes, waits until its
+ * log is committed and durable on the transferee, and releases its lease. The transferee then
+ * campaigns immediately and need not wait for the lease to expire.
  */
 
 export function onTransferLeadership(
@@ -38,7 +38,7 @@ function begin(leadership: Leadership, turn: Turn, to: NodeId, id: number | unde
   tell(turn, { type: 'transferStarted', to });
 }
 
-/** A leader that is to leave the cluster finds another one first; now and then, if it must. */
+/** Starts a leadership transfer because this leader is being removed. Attempts are rate-limited. */
 export function retire(replica: Replica, turn: Turn): void {
   const { leadership, timings } = replica;
   if (leadership === undefined || leadership.transfer !== undefined) return;
@@ -54,25 +54,27 @@ function problemOf(
   transferee: NodeId | undefined,
 ): string | undefined {
   const { leadership, identity, config } = replica;
-  if (leadership === undefined) return 'this server does not lead';
-  if (leadership.transfer !== undefined) return `the leadership goes to ${leadership.transfer.to}`;
+  if (leadership === undefined) return 'this server is not the leader';
+  if (leadership.transfer !== undefined) return `a transfer to ${leadership.transfer.to} is already in progress`;
   if (transferee === undefined) return 'no other voter can be reached';
-  if (transferee === identity.id) return `${transferee} leads already`;
-  if (!votersOf(config).some(({ id }) => id === transferee)) return `${transferee} is no voter`;
+  if (transferee === identity.id) return `${transferee} is already the leader`;
+  if (!votersOf(config).some(({ id }) => id === transferee)) return `${transferee} is not a voter`;
   if (replica.facts.get(transferee)?.fact.isRecovering === true) {
-    return `${transferee} has lost a part of its log, and gets it from the others`;
+    return `${transferee} has lost part of its log and is still recovering`;
   }
   return isLinkUp(replica, transferee, now) ? undefined : `${transferee} cannot be reached`;
 }
 
-/** The voter with the most complete log; of equals the nearest. */
+/**
+ * Picks the reachable voter with the most up-to-date log. The lowest round-trip time breaks ties.
+ */
 function bestTransferee(replica: Replica, now: MonotonicMs): NodeId | undefined {
   const roundTripMs = (id: NodeId): number => replica.peers.get(id)?.roundTripMs ?? 0;
   const [best] = votersOf(replica.config)
     .filter(({ id, isLeaving }) => id !== replica.identity.id && !isLeaving)
     .filter(({ id }) => isLinkUp(replica, id, now))
     .flatMap(({ id }) => replica.facts.get(id)?.fact ?? [])
-    // It would not campaign, and the writes would wait for it in vain.
+    // A recovering server does not campaign, so writes would block until the transfer times out.
     .filter(({ isRecovering }) => !isRecovering)
     .sort(
       (a, b) =>
@@ -81,7 +83,7 @@ function bestTransferee(replica: Replica, now: MonotonicMs): NodeId | undefined 
   return best?.owner;
 }
 
-/** Names the transferee once it has everything, and everything is committed. */
+/** Asks the transferee to campaign once the entire log is committed and durable on it. */
 export function advanceTransfer(replica: Replica, turn: Turn): void {
   const { leadership, log, commit } = replica;
   const transfer = leadership?.transfer;
@@ -93,14 +95,14 @@ export function advanceTransfer(replica: Replica, turn: Turn): void {
     isSamePosition(transferee.durable, last) &&
     transferee.role === 'follower';
   if (!hasAll || !isSamePosition(commit, last)) return;
-  // From here on the transferee may be elected at any time, even after we have given it up.
+  // From now on the transferee can be elected at any time, even after we abandon the transfer.
   leadership.isLeaseReleased = true;
   transfer.isNamed = true;
   startRound(replica, turn);
   greetAll(replica, turn);
 }
 
-/** An transferee that does not come must not keep the cluster from writing. */
+/** Abandons a transfer after one election timeout, so that writes can resume. */
 export function abandonTransfer(replica: Replica, turn: Turn): void {
   const { leadership, timings } = replica;
   const transfer = leadership?.transfer;

@@ -8,14 +8,17 @@ import type { Fact, MonotonicMs } from '../state/types.ts';
 import { hasLeaderEvidence } from './rounds.ts';
 
 /*
- * Whom a server would vote for, asked before any term begins (pre-vote). It binds nobody, but a
- * fact has room for one name only. All who lose a leader at the same moment ask at the same moment;
- * if each word of a candidate took the support from the one before, four that are linked as a
- * chain, and all needed, would elect nobody for ever. So servers rank the candidates alike, until
- * one of them has had its turn in vain.
+ * Pre-vote. A pre-vote is not binding, but a fact can name only one pre-candidate (`support`), and
+ * followers that lose the leader together all ask at the same time. If each new request took the
+ * pre-vote from the previous one, four servers connected in a chain and all needed for a quorum
+ * would never elect a leader. All servers therefore rank pre-candidates in the same order, and move
+ * on to the next when the first fails to win in time.
  */
 
-/** Raft §5.4.1: the log must be at least as complete as ours; and so must the configuration be. */
+/**
+ * Whether the candidate is a voter whose log (Raft §5.4.1) and configuration are at least as up to
+ * date as ours.
+ */
 export const isAcceptable = (replica: Replica, candidate: Fact): boolean =>
   memberOf(replica.config, candidate.owner)?.isVoter === true &&
   replica.config !== undefined &&
@@ -23,8 +26,8 @@ export const isAcceptable = (replica: Replica, candidate: Fact): boolean =>
   comparePositions(candidate.last, lastPosition(replica.log)) >= 0;
 
 /**
- * Never against a living leader: otherwise a server that alone has lost it could depose it again
- * and again (KIP-996).
+ * Grants a pre-vote to an eligible candidate unless we have recently heard from a leader. Otherwise
+ * a single partitioned server could depose a healthy leader repeatedly (KIP-996).
  */
 export function considerSupport(replica: Replica, turn: Turn, candidate: Fact): void {
   const wouldVote =
@@ -42,7 +45,7 @@ const ownCandidacy = ({ identity, log }: Replica): Candidate => ({
   last: lastPosition(log),
 });
 
-/** Who asks for support gives its own to itself, unless another one comes first. */
+/** Grants our pre-vote to ourselves, unless a higher-ranked pre-candidate holds it. */
 export const supportOurselves = (replica: Replica, turn: Turn): void =>
   support(replica, turn, ownCandidacy(replica));
 
@@ -52,11 +55,12 @@ function support(replica: Replica, turn: Turn, candidate: Candidate): void {
   if (supported !== undefined && comesBefore(replica, supported, candidate)) return;
   if (election.support !== candidate.owner) election.supportedAt = turn.now;
   election.support = candidate.owner;
-  // Said anew: it counts anew with each pre-vote, and relays pass on only what is news.
+  // Republish our fact: each pre-vote attempt is counted from zero, and relays forward only new
+  // facts.
   replica.ownFact.mustRenew = true;
 }
 
-/** Whom we support, if it still asks for it. */
+/** Returns the server that holds our pre-vote, if it is still a pre-candidate. */
 function supportedCandidate(replica: Replica, now: MonotonicMs): Candidate | undefined {
   const { election, facts, identity, role, disk, timings } = replica;
   if (election.support === undefined) return undefined;
@@ -70,8 +74,8 @@ function supportedCandidate(replica: Replica, now: MonotonicMs): Candidate | und
 }
 
 /**
- * Whose turn it is: first those who have not had one since there was a leader, then the one whose
- * turn was longest ago; of these the one with the longest log, and of equals the first by name.
+ * Ranks pre-candidates. Those that have not failed since the last known leader come first, then the
+ * one that failed longest ago. Ties go to the most up-to-date log, then to the lowest server ID.
  */
 function comesBefore({ election }: Replica, one: Candidate, other: Candidate): boolean {
   const oneAt = election.hadTurnAt.get(one.owner) ?? never;
@@ -81,16 +85,21 @@ function comesBefore({ election }: Replica, one: Candidate, other: Candidate): b
   return order === 0 ? one.owner < other.owner : order > 0;
 }
 
-/** Who supports another one leaves it the time to win. */
+/**
+ * Whether we are delaying our own campaign, for one heartbeat interval, so that the server holding
+ * our pre-vote can win.
+ */
 export const isYielding = ({ election, identity, timings }: Replica, now: MonotonicMs): boolean =>
   election.support !== undefined &&
   election.support !== identity.id &&
   now - election.supportedAt < timings.heartbeatIntervalMs;
 
 /**
- * Whoever is not elected in its time may be deaf, or reach too few: it is the next one's turn. Only
- * while we hear enough to elect somebody: whoever was alone for a while would come back with turns
- * in mind of which the others know nothing, and two would stand against each other.
+ * Withdraws our pre-vote after an election timeout and moves its holder to the end of the ranking,
+ * because it may be unable to receive messages or to reach a quorum.
+ *
+ * The failure is recorded only while we hear from a quorum. Otherwise an isolated server would
+ * return with a ranking that the others do not share, and the pre-vote would split.
  */
 export function expireSupport(replica: Replica, now: MonotonicMs): void {
   const { election, timings, identity, config } = replica;

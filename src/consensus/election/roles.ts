@@ -5,9 +5,9 @@ import { restartElectionTimer } from '../state/time.ts';
 import type { Term } from '../state/types.ts';
 
 /**
- * Takes notice of a term. A higher one ends whatever we were in the old one (rule 2), and it is
- * durable before anything else is said in it. (A server that forgets the term in a crash comes back
- * in the old one, and follows a leader again whose successor it has helped to elect.)
+ * Steps down and adopts `term` if it is higher than ours. The term is persisted before any message
+ * is sent in it (rule 2). A server that lost the term in a crash could follow the old leader again
+ * after helping to elect its successor.
  */
 export function observeTerm(replica: Replica, turn: Turn, term: Term): void {
   if (term <= replica.term) return;
@@ -21,10 +21,10 @@ export function observeTerm(replica: Replica, turn: Turn, term: Term): void {
   restartElectionTimer(replica, turn.now);
 }
 
-/** Why a leader leads no more. */
+/** Why a leader steps down. `fruitless` means that replication stalled (see stalled-leader.ts). */
 type Resignation = 'newerTerm' | 'noQuorum' | 'fruitless' | 'recovering';
 
-/** Leaves candidacy or leadership of the current term. */
+/** Becomes a follower in the current term, ending any candidacy or leadership. */
 export function becomeFollower(
   replica: Replica,
   turn: Turn,
@@ -53,7 +53,7 @@ function resign(replica: Replica, turn: Turn, reason: Resignation): void {
     reason: transferee ? 'transferred' : reason,
   });
   if (transfer?.id !== undefined) {
-    const problem = 'this server stepped down before it was done';
+    const problem = 'the leader stepped down before the transfer completed';
     const missed = { type: 'refused', reason: 'noTransfer', problem } as const;
     answer(turn, transfer.id, hasTransferred ? { type: 'transferred' } : missed);
   }

@@ -10,8 +10,8 @@ import type { Fact, KnownFact, Member, MonotonicMs } from '../state/types.ts';
 import { becomeFollower } from './roles.ts';
 
 /**
- * Starts a new round of the leader. A stalled disk starts none: a leader that cannot write must
- * lose its followers, although its network is fine (faux leader).
+ * Starts the leader's next heartbeat round. Returns false without starting one if the disk is
+ * stalled, so that followers replace a leader that is reachable but cannot write.
  */
 export function startRound(replica: Replica, turn: Turn): boolean {
   const { leadership, term } = replica;
@@ -26,9 +26,9 @@ export function startRound(replica: Replica, turn: Turn): boolean {
 }
 
 /**
- * Leader evidence: only a strict advance of the leader's own counter restarts the timer. "Somebody
- * says that X leads" does not: followers could tell each other so for ever after X has died.
- * The age that the evidence gathered on its way is counted, so that relays delay no election.
+ * Resets the election timer if the fact carries a strictly newer leader round. A peer's claim that
+ * X is the leader is not enough: followers could keep repeating it to each other after X has died.
+ * The round's age is subtracted, so relaying does not delay an election.
  */
 export function observeRound(replica: Replica, turn: Turn, known: KnownFact): void {
   const { fact } = known;
@@ -42,8 +42,8 @@ export function observeRound(replica: Replica, turn: Turn, known: KnownFact): vo
     turn.now,
     Math.max(replica.evidence.seenAt, seenAt),
   ) as MonotonicMs;
-  // From now on, not from `seenAt`: ages leave out the time on the wire, and a promise must rather
-  // be too long.
+  // Count the lease from now, not from `seenAt`. Ages exclude network transit time, and only
+  // overestimating the lease is safe.
   owe(replica, turn, fact.seenLeaseMs);
   replica.election.support = undefined;
   awaitLeader(replica);
@@ -59,14 +59,18 @@ export function observeRound(replica: Replica, turn: Turn, known: KnownFact): vo
   }
 }
 
-/** A leader that lives starts a round in each heartbeat interval. */
+/**
+ * Heartbeat intervals without a new round after which a leader suspected to be gone is treated as
+ * dead.
+ */
 const deadAfterRounds = 2;
 
 const isGone = ({ evidence }: Replica): boolean => evidence.goneAt >= evidence.seenAt;
 
 /**
- * For how long the leader may be silent. One whose machine refuses connections is dead, not slow;
- * but if it lives behind a firewall, its next round comes soon, and nobody must have been elected.
+ * Returns how long to wait for the leader's next round. The wait is short if the leader refuses
+ * connections or has stepped down. It is not zero, because a firewall may refuse on behalf of a
+ * healthy leader whose next round is about to arrive.
  */
 const silenceMaxMs = (replica: Replica): number =>
   isGone(replica)
@@ -74,47 +78,47 @@ const silenceMaxMs = (replica: Replica): number =>
     : replica.timings.electionTimeoutMs;
 
 /**
- * Restarts the wait for a round of the leader, from the newest one on. All wait equally long, not
- * for a time drawn at random (Raft §5.2): pre-votes settle who of them stands for election.
+ * Sets the election deadline from the start of the newest round. Unlike in Raft §5.2, this timeout
+ * is not randomized: pre-vote ranking prevents split votes.
  */
 function awaitLeader(replica: Replica): void {
   replica.election.deadline = later(replica.evidence.seenAt, silenceMaxMs(replica));
 }
 
-/** There will be no more rounds of it, unless what we have learned is wrong. */
+/** Marks the leader as probably gone, which shortens the election timeout until its next round. */
 export function loseLeader(replica: Replica, turn: Turn): void {
   replica.evidence.goneAt = turn.now;
   awaitLeader(replica);
 }
 
-/** Who has led a term and leads it no more never leads it again: nobody need wait for it. */
+/** Shortens the election timeout if our leader has stepped down. It cannot lead this term again. */
 export function considerResignation(replica: Replica, turn: Turn, fact: Fact): void {
   const isResigned = fact.role === 'follower' || fact.role === 'preCandidate';
   const isOurs = fact.owner === replica.leader && fact.term === replica.term;
   if (isOurs && isResigned && replica.role === 'follower') loseLeader(replica, turn);
 }
 
-/** Has this server, on its own evidence, heard of the leader lately? */
+/** Whether this server has recently seen a new round from the current leader. */
 export const hasLeaderEvidence = (replica: Replica, now: MonotonicMs): boolean =>
   replica.evidence.seen.term === replica.term &&
   replica.leader !== undefined &&
   now - replica.evidence.seenAt < silenceMaxMs(replica);
 
-/** The newest of our rounds that a voter has seen while it lived in our term; 0 when none. */
+/** Returns our newest round that the voter acknowledged while in our term, or 0. */
 function seenRound(replica: Replica, voter: Member): number {
   if (voter.id === replica.identity.id) return replica.leadership?.round ?? 0;
   const fact: Fact | undefined = replica.facts.get(voter.id)?.fact;
   if (fact === undefined || fact.directoryId !== voter.directoryId) return 0;
   const isOurs = fact.term === replica.term && fact.seen.term === replica.term;
   const { round } = fact.seen;
-  // Nobody sees a round before it starts: such a claim is no evidence.
+  // Ignore an acknowledgement of a round that has not started.
   return isOurs && round <= (replica.leadership?.round ?? 0) ? round : 0;
 }
 
 /**
- * Finds the newest round that a quorum has seen, over whatever path it got there. The lease counts
- * from the round's start (rule 11): counted from here, when the news of it has taken 500 ms to come
- * back, the leader would still answer alone 500 ms after its voters have let another commit.
+ * Records the newest round that a quorum has seen, directly or through relays. The lease runs from
+ * the start of that round (rule 11). If it ran from now and the acknowledgements took 500 ms to
+ * arrive, the leader could serve lease reads for 500 ms after a new leader began to commit.
  */
 export function confirmRounds(replica: Replica): void {
   const leadership = replica.leadership;
@@ -134,8 +138,8 @@ function forgetConfirmed(leadership: Leadership): void {
 }
 
 /**
- * Check-quorum, counted over gossip: who reaches a majority only through others still leads. When
- * its lease is over, and others may stand for election, it gives up.
+ * Check-quorum: steps down if no round has been confirmed for both the lease duration and an
+ * election timeout. Relayed acknowledgements count.
  */
 export function checkQuorum(replica: Replica, turn: Turn): void {
   const { leadership, timings } = replica;

@@ -6,21 +6,25 @@ import { later } from '../state/time.ts';
 import type { Fact, MonotonicMs, NodeId } from '../state/types.ts';
 import { becomeFollower } from './roles.ts';
 
-/** Of one large entry on a slow link nothing is seen before all of it has arrived. */
+/** The lowest bandwidth allowed for. A large entry shows no progress until it has fully arrived. */
 const slowestBytesPerMs = 100;
-/** A follower opens a stream, finds the common entry, gets a batch, and reports it. */
+/**
+ * Round trips for a follower to open a stream, find the common entry, get a batch and report it.
+ */
 const roundTripsPerPull = 4;
 
 /**
- * A leader whose rounds are heard, and whose entries reach nobody, would lead for ever and commit
- * nothing: where packets above a size are lost, heartbeats come through. It gives up, if the others
- * can do without it, and stands back for a while: its log is the longest, and it would win again.
+ * Steps down if followers receive heartbeats but replication makes no progress, for example on a
+ * network that drops large packets. Such a leader would otherwise stay forever and commit nothing.
+ *
+ * Applies only if the other voters form a quorum. The server then delays its next campaign, because
+ * it has the longest log and would win again.
  */
 export function considerGivingUp(replica: Replica, turn: Turn): void {
   const { leadership, timings, leases, election } = replica;
   if (leadership === undefined) return;
   const others = livingVoters(replica, turn.now);
-  // While a voter still catches up, what is new has to wait.
+  // A voter that is catching up counts as progress, even though new entries cannot commit yet.
   const heldIndexes = others.reduce((sum, { durable }) => sum + durable.index, 0);
   const [oldest] = leadership.uncommitted;
   const isWaiting = oldest !== undefined && leases.deferCommitUntil === undefined;
@@ -29,7 +33,7 @@ export function considerGivingUp(replica: Replica, turn: Turn): void {
     leadership.progressAt = turn.now;
     return;
   }
-  // What is written meanwhile may be on its way in the same batch.
+  // Later entries may be in flight in the same batch as the oldest one.
   const batchBytes = Math.min(leadership.uncommittedBytes, replica.limits.batchMaxBytes);
   const patienceMs =
     timings.electionTimeoutMs +
@@ -42,8 +46,8 @@ export function considerGivingUp(replica: Replica, turn: Turn): void {
 }
 
 /**
- * What the farthest voter needs to pull anew: at most half an election timeout, and all of that if
- * it is heard only through others, for it has to find a detour.
+ * Estimates how long the farthest voter needs to restart pulling, capped at half an election
+ * timeout. Returns the cap if a voter has no direct link and must find another sync source.
  */
 function pullTimeMs(replica: Replica, voters: readonly Fact[], now: MonotonicMs): number {
   const maxMs = replica.timings.electionTimeoutMs / 2;

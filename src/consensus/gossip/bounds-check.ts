@@ -12,19 +12,21 @@ import type {
 } from '../state/types.ts';
 
 /*
- * Numbers that no server of ours can have reached. A server lives on with whatever it has once
- * believed: a term of 2^53 - 1 is on its disk, and its own next candidacy would be one beyond what
- * a number can hold. So one message from a broken machine could end a cluster.
+ * Sanity bounds for the numbers in incoming messages. Without them, one message from a faulty
+ * machine could disable the cluster permanently: every server would persist a term of 2^53 - 1, and
+ * the next election would exceed the safe integer range.
  */
 
 /**
- * Terms, boots and versions of configurations grow by elections, starts, and changes that people
- * make: a server that was away for a hundred years of one per second is no further behind. Indexes,
- * rounds and sequences have no such bound: a restore leaps, and a newcomer knows none.
+ * How far a term, incarnation or configuration version may be ahead of the value we know. This
+ * allows one increment per second for over a century. Indexes, rounds and sequences have no
+ * relative bound: a restore skips indexes, and a new server has no value to compare with.
  */
 export const leapMax = 2 ** 32;
 
-/** What no server of ours would say; undefined when all of it may be true. */
+/**
+ * Describes the first out-of-bounds field of the message, or returns undefined if there is none.
+ */
 export function implausible(
   replica: Replica,
   now: MonotonicMs,
@@ -38,10 +40,10 @@ type Claimed = { readonly what: string; readonly value: number };
 
 const termMax = ({ term }: Replica): number => Math.min(countMax, term + leapMax);
 
-/** False for what is no number at all. */
+/** Returns false for NaN. */
 const isWithin = (value: number, limit: number): boolean => value >= 0 && value <= limit;
 
-/* Every number of every message passes here: nothing is built for one that is sound. */
+/* Hot path: runs for every number in every message, so it allocates only on failure. */
 
 const beyond = (limit: number, what: string, value: number): Claimed | undefined =>
   isWithin(value, limit) ? undefined : { what, value };
@@ -69,7 +71,7 @@ function implausibleEnvelope(replica: Replica, envelope: Envelope): Claimed | un
 function implausibleFact(replica: Replica, fact: Fact): Claimed | undefined {
   const known = replica.facts.get(fact.owner)?.fact.incarnation ?? 0;
   const termLimit = termMax(replica);
-  // What is left of a lease is a difference of two moments, and may be a trifle too long.
+  // The remaining lease is a floating-point difference and can be slightly above the maximum.
   const leaseLimitMs = leaseMaxMs + 1;
   return (
     beyond(termLimit, 'fact.term', fact.term) ??
@@ -120,7 +122,7 @@ function implausibleBody(
       return tooLarge('probeMs', body.probeMs);
     case 'heartbeatReply':
       return (
-        // The moment of our question. One to come would be the newest horizon for ever.
+        // `probeMs` echoes our own send time. A future value would make stale data look fresh.
         beyond(now, 'probeMs', body.probeMs) ??
         tooLarge('staleMs', body.staleMs ?? 0) ??
         implausiblePosition(replica, 'upTo', body.upTo)

@@ -34,15 +34,15 @@ import {
 } from './gossip.ts';
 import { isOfForgottenBoot, noteBoot } from './peer-incarnations.ts';
 
-/** What the sender of a message is to us. */
+/** How far the sender of a message is trusted. */
 export type SenderStanding =
-  /** Not to be listened to at all. */
+  /** The message is dropped. */
   | 'stranger'
-  /** No member (or we are none): it may only learn from us. */
+  /** The sender or this server is not a member. Heartbeats are answered and pulls are refused. */
   | 'outsider'
   | 'member';
 
-/** Handles what every message carries, before the message itself. */
+/** Validates a message and processes its envelope (configuration, term, facts) before its body. */
 export function onEnvelope(replica: Replica, turn: Turn, message: Message): SenderStanding {
   const { envelope } = message;
   if (envelope.to !== replica.identity.id) return 'stranger';
@@ -67,7 +67,7 @@ export function onEnvelope(replica: Replica, turn: Turn, message: Message): Send
     hearNewcomer(replica, turn, envelope);
     return 'outsider';
   }
-  // First of all: what the sender wants may be what we have already given to another.
+  // Check for a rolled-back directory first: the sender may request a vote that we already cast.
   if (!isOurNewest(replica, turn, envelope)) return 'stranger';
   const standing = replica.role === 'fresh' ? 'outsider' : 'member';
   if (standing === 'member') observeTerm(replica, turn, envelope.term);
@@ -79,7 +79,7 @@ export function onEnvelope(replica: Replica, turn: Turn, message: Message): Send
   return standing;
 }
 
-/** Dropped whole: nothing of it may be read, or two clusters could become one. */
+/** Reports a dropped message from another cluster. Processing it could merge the two clusters. */
 function tellForeign(replica: Replica, turn: Turn, { from, clusterId }: Envelope): void {
   tellRarely(replica, turn, {
     type: 'foreignCluster',
@@ -90,14 +90,14 @@ function tellForeign(replica: Replica, turn: Turn, { from, clusterId }: Envelope
   });
 }
 
-/** What a server that is to become a member says of itself; nothing else of it is believed. */
+/** Accepts a joining server's own fact, and ignores the rest of its envelope. */
 function hearNewcomer(replica: Replica, turn: Turn, { from, facts }: Envelope): void {
   const [own] = facts;
   if (own === undefined || own.fact.owner !== from || replica.config === undefined) return;
   if (isToBeHeard(replica.config, from, own.fact)) mergeFact(replica, own, turn.now, true);
 }
 
-/** Takes one fact in, and whatever it proves. */
+/** Merges a fact into the gossip map and, if it is new, acts on it. */
 function hear(replica: Replica, turn: Turn, entry: GossipEntry, from: NodeId): void {
   const { fact } = entry;
   if (fact.owner === replica.identity.id) return;
@@ -105,10 +105,11 @@ function hear(replica: Replica, turn: Turn, entry: GossipEntry, from: NodeId): v
   const isHeard =
     isKnownOwner(replica, fact.owner, fact.directoryId) ||
     (config !== undefined && isToBeHeard(config, fact.owner, fact));
-  // What an older copy says of itself is not true of its server; it is told so.
+  // Ignore facts from a rolled-back data directory. Our messages let its server detect the
+  // rollback.
   if (!isHeard || isOfForgottenBoot(replica, fact)) return;
   if (!mergeFact(replica, entry, turn.now, fact.owner === from)) return;
-  // A newcomer's fact is passed on to the leader; it is no evidence of anything.
+  // A joining server's fact is only relayed to the leader. It affects no election or commit.
   if (replica.role === 'fresh' || fact.role === 'fresh') return;
   noteBoot(replica, turn, fact);
   const known = replica.facts.get(fact.owner);
@@ -127,7 +128,7 @@ function learnFrom(replica: Replica, turn: Turn, known: KnownFact): void {
   considerInheritance(replica, turn, known);
 }
 
-/** Nothing relies on equal settings, but nobody wants unequal ones: said once. */
+/** Warns once if a peer's timing settings differ from ours. That is safe, but usually a mistake. */
 function compareTiming({ peers, timings }: Replica, turn: Turn, { owner, timing }: Fact): void {
   const peer = peers.get(owner);
   if (peer === undefined) return;
@@ -142,8 +143,8 @@ function compareTiming({ peers, timings }: Replica, turn: Turn, { owner, timing 
 }
 
 /**
- * Judges a direct request or answer although its fact is no news: the one that carried it may have
- * come another way, and our circumstances may have changed since.
+ * Re-evaluates the peer's fact on a RequestVote or its reply. The same fact may have arrived
+ * earlier through a relay, and our state may have changed since.
  */
 export function hearAgain(replica: Replica, turn: Turn, peer: Peer): void {
   const known = replica.facts.get(peer.id);
@@ -152,7 +153,10 @@ export function hearAgain(replica: Replica, turn: Turn, peer: Peer): void {
   considerVoter(replica, turn, known);
 }
 
-/** Others tell us what they know of us. Is that ours, or is our directory an older copy? */
+/**
+ * Compares the sender's copy of our own fact with our disk, to detect a rollback or log loss.
+ * Returns false if our data directory was rolled back.
+ */
 function isOurNewest(replica: Replica, turn: Turn, { facts }: Envelope): boolean {
   const { identity } = replica;
   const fact = facts.find(({ fact: { owner } }) => owner === identity.id)?.fact;
@@ -165,24 +169,26 @@ function isOurNewest(replica: Replica, turn: Turn, { facts }: Envelope): boolean
   return true;
 }
 
-/** Does the peer, by its own word, know of itself at least what we know of it? */
+/**
+ * Records whether the peer's own fact is at least as new as our copy, which rules out a rollback.
+ */
 function noteShown(replica: Replica, peer: Peer, [own]: readonly GossipEntry[]): void {
   const known = replica.facts.get(peer.id)?.fact;
   if (own?.fact.owner !== peer.id || known === undefined) return;
-  // A copy's boot may be the higher number of two that count alike.
+  // A rolled-back directory can have the same boot count and a higher random suffix.
   peer.hasShownItself = !isNewer(known, own.fact) && !isOfForgottenBoot(replica, own.fact);
 }
 
 /**
- * Puts a message into its envelope, with what is news to the receiver. One that is no peer of ours
- * is told who belongs to the cluster and what they say, so that it can wait to be added, or go.
+ * Builds an envelope with the facts that the receiver has not been sent yet. A non-member gets all
+ * facts and the configuration, so that it can decide whether to wait to be added or to shut down.
  */
 export function envelopeFor(replica: Replica, turn: Turn, to: NodeId, body: MessageBody): Envelope {
   const { identity } = replica;
   const { clusterId, clusterName } = clusterOf(replica);
   const peer = replica.peers.get(to);
   const isOutsider = peer === undefined || peer.isOutsider;
-  // Field by field: this is the hottest object of all, and one that is spread has no fixed shape.
+  // Hot path: list the fields instead of spreading, so that V8 keeps one hidden class.
   return {
     clusterId,
     clusterName,
@@ -196,7 +202,7 @@ export function envelopeFor(replica: Replica, turn: Turn, to: NodeId, body: Mess
   };
 }
 
-/** For a request of the host's own: it says who asks, and tells nothing. */
+/** Builds an envelope without gossip, which only identifies the sender of a host-level request. */
 export const bareEnvelope = (replica: Replica, to: NodeId): Envelope => ({
   ...clusterOf(replica),
   from: replica.identity.id,
@@ -209,7 +215,7 @@ export const bareEnvelope = (replica: Replica, to: NodeId): Envelope => ({
 });
 
 function configFor({ config, facts, peers }: Replica, to: NodeId): Config | undefined {
-  // What is known of an outsider is known of the server that had its name before.
+  // Always send it to a non-member: our fact under that ID describes a different data directory.
   if (config === undefined || peers.get(to)?.isOutsider === true) return config;
   const known = facts.get(to)?.fact.configId;
   return known !== undefined && compareConfigIds(known, config.id) >= 0 ? undefined : config;

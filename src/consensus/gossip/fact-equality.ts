@@ -2,12 +2,12 @@ import { compareConfigIds, compareRounds, isSamePosition } from '../state/positi
 import type { Fact } from '../state/types.ts';
 
 /**
- * Do two facts of one owner say the same? Not compared is what differs from one moment to the next
- * although nothing has happened: the count of the facts, the age of the newest round, what is left
- * of an older lease. (Asked before every message: so field by field.)
+ * Whether two facts of one owner have the same content. Ignores `sequence`, `seenAgeMs` and
+ * `olderLeaseMs`, which change without any event. Written out by field because it runs before every
+ * send.
  */
 export const saysTheSame = (one: Fact, two: Fact): boolean =>
-  // What changes most comes first.
+  // Compare the most frequently changing fields first.
   compareRounds(one.seen, two.seen) === 0 &&
   one.applied === two.applied &&
   isSamePosition(one.durable, two.durable) &&
@@ -17,7 +17,6 @@ export const saysTheSame = (one: Fact, two: Fact): boolean =>
   isSameLog(one, two) &&
   isSameMembership(one, two);
 
-/** In the elections. */
 const isSameStanding = (one: Fact, two: Fact): boolean =>
   one.term === two.term &&
   one.role === two.role &&
@@ -28,7 +27,6 @@ const isSameStanding = (one: Fact, two: Fact): boolean =>
   one.transferee === two.transferee &&
   one.isTransferee === two.isTransferee;
 
-/** What it has, and where it gets it. */
 const isSameLog = (one: Fact, two: Fact): boolean =>
   one.source === two.source &&
   one.depth === two.depth &&

@@ -19,7 +19,10 @@ import { rememberedFact } from './peer-incarnations.ts';
 
 type FactStamp = Pick<Fact, 'incarnation' | 'sequence'>;
 
-/** Facts of one owner are totally ordered: first by its boots, then by its count within a boot. */
+/**
+ * Whether `fact` is newer than `known`. One owner's facts are ordered by incarnation, then
+ * sequence.
+ */
 export function isNewer(fact: FactStamp, known: FactStamp | undefined): boolean {
   if (known === undefined) return true;
   if (fact.incarnation !== known.incarnation) return fact.incarnation > known.incarnation;
@@ -27,10 +30,10 @@ export function isNewer(fact: FactStamp, known: FactStamp | undefined): boolean 
 }
 
 /**
- * Takes a fact into the gossip map when it is news, and says whether it was.
+ * Stores a fact in the gossip map if it is newer than the known one, and returns whether it was.
  *
- * A fact is taken whole or not at all: a mixture of two would describe a state in which its owner
- * never was, and the larger position (instead of the newer one) may be an entry it has rolled back.
+ * Facts are replaced as a unit (rule 1). Merging fields would describe a state that the owner was
+ * never in; for example, the larger log position may be an entry that it has since truncated.
  */
 export function mergeFact(
   replica: Replica,
@@ -39,8 +42,8 @@ export function mergeFact(
   isFirstHand = false,
 ): boolean {
   const known = replica.facts.get(fact.owner)?.fact;
-  // Only before there is a cluster can a server come back with another disk. The two count their
-  // boots apart; which of them lives, only the server itself can tell.
+  // A server that is not yet a member can return with a new data directory. Incarnations of
+  // different directories are not comparable, so accept the change only from the server itself.
   const isOtherDisk = known !== undefined && known.directoryId !== fact.directoryId;
   const isNews = isOtherDisk ? isFirstHand : isNewer(fact, known);
   if (isNews) replica.facts.set(fact.owner, { fact, writtenAt: (now - ageMs) as MonotonicMs });
@@ -48,8 +51,8 @@ export function mergeFact(
 }
 
 /**
- * May the owner be listened to? With a configuration only its members, by name and by data
- * directory: a wiped server is another one. Before that, the servers of the file.
+ * Whether the server is a member, by ID and data directory; a wiped server is a different server.
+ * Without a configuration, any server in the configuration file qualifies.
  */
 export function isKnownOwner(
   { config, identity }: Replica,
@@ -60,14 +63,19 @@ export function isKnownOwner(
   return isMember(config, { id: owner, directoryId });
 }
 
-/** Facts of members are taken in, and those of servers that are to become one. */
+/**
+ * Whether the fact is from a member, or from a fresh server that has been added and is yet to join.
+ */
 export function isToBeHeard(config: Config, owner: NodeId, fact: Fact): boolean {
   const member = memberOf(config, owner);
   if (member?.directoryId === undefined) return member !== undefined && fact.role === 'fresh';
   return member.directoryId === fact.directoryId;
 }
 
-/** A newcomer may have gone, and come back with another disk that only others of us can hear. */
+/**
+ * Drops stale facts of joining servers. Such a server may have returned with a new data directory,
+ * and its old fact would block relayed facts from the new one.
+ */
 export function forgetSilentNewcomers({ config, facts, timings }: Replica, now: MonotonicMs): void {
   if (config === undefined) return;
   for (const { fact, writtenAt } of facts.values()) {
@@ -77,8 +85,8 @@ export function forgetSilentNewcomers({ config, facts, timings }: Replica, now: 
 }
 
 /**
- * Writes our own fact anew when we have something else to say than the last time. It is compared,
- * so that nobody who changes the state has to remember to say so.
+ * Publishes a new version of our own fact if its content has changed. Comparing here means that
+ * code which changes the state need not set a dirty flag.
  */
 export function publish(replica: Replica, now: MonotonicMs): void {
   const { facts, identity } = replica;
@@ -90,7 +98,7 @@ export function publish(replica: Replica, now: MonotonicMs): void {
   facts.set(identity.id, { fact, writtenAt: now });
 }
 
-/** What we have to say of ourselves now. */
+/** Builds this server's fact from its current state. */
 export function ownFact(
   replica: Replica,
   now: MonotonicMs,
@@ -146,7 +154,7 @@ export const gossipEntryOf = ({ fact, writtenAt }: KnownFact, now: MonotonicMs):
   ageMs: Math.max(0, now - writtenAt),
 });
 
-/** The whole map, our own fact first: for an outsider, of which nobody knows what it was told. */
+/** Returns all facts, our own first. Used for non-members, for which sent facts are not tracked. */
 export function allFacts({ facts, identity }: Replica, now: MonotonicMs): GossipEntry[] {
   const own = facts.get(identity.id);
   const others = [...facts.values()].filter(known => known !== own);
@@ -154,9 +162,11 @@ export function allFacts({ facts, identity }: Replica, now: MonotonicMs): Gossip
 }
 
 /**
- * Our own fact, and of the others what the peer has not been told. Of the peer itself, what we know
- * of it, until it has shown that it knows as much: were its directory put back from an older copy,
- * it would vote a second time, not knowing of the first. Also what we knew before our own restart.
+ * Returns our own fact and the facts not yet sent to the peer, and marks them as sent.
+ *
+ * Also includes the peer's own fact (after our restart, its persisted incarnation) until the peer
+ * shows that it is at least that recent. This lets a peer with a rolled-back data directory detect
+ * the rollback before it votes a second time.
  */
 export function newsFor(replica: Replica, peer: Peer, now: MonotonicMs): GossipEntry[] {
   const news: GossipEntry[] = [];
@@ -188,7 +198,9 @@ export function digestOf(replica: Replica): DigestEntry[] {
   }));
 }
 
-/** What the peer lacks although it was told is told again: messages get lost. */
+/**
+ * Anti-entropy: marks facts missing from the peer's digest as unsent, so that they are sent again.
+ */
 export function considerDigest(replica: Replica, peer: Peer, digest: readonly DigestEntry[]): void {
   const has = new Map(digest.map(entry => [entry.owner, entry]));
   for (const { fact } of replica.facts.values()) {

@@ -5,15 +5,15 @@ import type { Peer } from '../state/replica-state.ts';
 import { send, type Turn, tell } from '../state/step-context.ts';
 import type { Heartbeat, HeartbeatReply, NodeId } from '../state/types.ts';
 
-/** Weight of a new round trip in the smoothed one. */
+/** Weight of a new sample in the moving average of the round-trip time. */
 const smoothing = 0.2;
 
-/** Greets a peer; the gossip map travels in the envelope. */
+/** Sends a heartbeat. Its envelope carries the gossip. */
 export function greet(turn: Turn, peer: NodeId): void {
   send(turn, peer, { type: 'heartbeat', probeMs: turn.now });
 }
 
-/** Greets everybody at once: what has just changed shall not wait for the next heartbeat. */
+/** Sends a heartbeat to every peer now, so that a change need not wait for the next interval. */
 export function greetAll({ peers }: Replica, turn: Turn): void {
   for (const peer of peers.keys()) greet(turn, peer);
 }
@@ -30,7 +30,10 @@ export function onHeartbeat(
   send(turn, from, { type: 'heartbeatReply', probeMs, staleMs, upTo });
 }
 
-/** Only an answer proves that a link works in both directions. */
+/**
+ * Updates the round-trip time and marks the link as up. Only a reply proves that it works both
+ * ways.
+ */
 export function onHeartbeatReply(turn: Turn, peer: Peer, { probeMs }: HeartbeatReply): void {
   const roundTripMs = turn.now - probeMs;
   if (!(roundTripMs >= 0)) return;
@@ -47,12 +50,12 @@ export function reach(turn: Turn, peer: Peer, isReached: boolean): void {
   tell(turn, { type: isReached ? 'peerReached' : 'peerLost', peer: peer.id });
 }
 
-/** A new connection: what was sent on the old one may be lost, and the peer waits for news. */
+/** Resends all gossip on a new connection, because messages on the old one may have been lost. */
 export function onConnected(replica: Replica, turn: Turn, id: NodeId): void {
   const peer = replica.peers.get(id);
   if (peer === undefined) return;
   peer.told.clear();
-  // Perhaps to another process, with an older copy of its directory.
+  // The peer may have restarted from a rolled-back data directory.
   peer.hasShownItself = false;
   peer.reportedAt = undefined;
   greet(turn, id);

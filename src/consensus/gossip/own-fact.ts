@@ -10,18 +10,18 @@ import type {
 } from '../state/types.ts';
 import { gossipEntryOf, ownFact } from './gossip.ts';
 
-/** What a replica shows to people: its own view, with the age of everything it heard. */
+/** A replica's status for operators, including every known fact and its age. */
 export type ReplicaDescription = {
   readonly role: Role;
   readonly term: Term;
   readonly leader: NodeId | undefined;
   readonly config: Config | undefined;
   readonly commit: Position;
-  /** Our own fact first. */
+  /** All known facts, starting with this server's own. */
   readonly facts: readonly GossipEntry[];
 };
 
-/** Our own fact as of now: a server that nobody listens to has not published one for long. */
+/** Returns the replica's status. Rebuilds our own fact, because the published one may be stale. */
 export function describe(replica: Replica, now: MonotonicMs): ReplicaDescription {
   const others = [...replica.facts.values()].filter(
     ({ fact }) => fact.owner !== replica.identity.id,

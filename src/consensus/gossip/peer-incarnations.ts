@@ -5,16 +5,19 @@ import type { Replica } from '../state/replica.ts';
 import type { Turn } from '../state/step-context.ts';
 import type { Fact, GossipEntry, NodeId, Term } from '../state/types.ts';
 
-/* The newest boot of each member that was heard of: kept over our own restarts. */
+/* Persists the newest known incarnation of each member, to detect rolled-back data directories. */
 
-/** Has the directory been heard of in a later boot than this one, or in another of its number? */
+/**
+ * Whether the fact's directory is known to have had a later boot, or a different boot with the same
+ * count.
+ */
 export function isOfForgottenBoot({ knownBoots }: Replica, fact: Fact): boolean {
   const known = knownBoots.get(fact.owner);
   if (known?.directoryId !== fact.directoryId) return false;
   return fact.incarnation < known.incarnation || isTwin(fact.incarnation, known.incarnation);
 }
 
-/** Keeps the boot of a member, once for each. */
+/** Persists a member's incarnation the first time it is seen. */
 export function noteBoot(replica: Replica, turn: Turn, fact: Fact): void {
   const { knownBoots, config } = replica;
   const { owner: id, directoryId, incarnation } = fact;
@@ -28,7 +31,10 @@ export function noteBoot(replica: Replica, turn: Turn, fact: Fact): void {
   turn.effects.push({ type: 'remember', what: { knownBoots: [...knownBoots.values()] } });
 }
 
-/** What is left of what we knew of a member before our restart: its boot, and nothing else. */
+/**
+ * Builds a placeholder fact that holds only the member's persisted incarnation, for use after our
+ * restart.
+ */
 export function rememberedFact(
   { knownBoots, config, timings }: Replica,
   id: NodeId,

@@ -5,9 +5,9 @@ import { adoptConfig } from './configuration.ts';
 import { founderOf, foundingId } from './join.ts';
 
 /**
- * Founds the cluster once every listed server has said, to this very founder, that it is fresh and
- * has the same list. All of them, not a majority: with a majority, servers that were added to the
- * file of a running cluster could found a second one.
+ * Bootstraps the cluster once every listed server reports that it is fresh, has the same server
+ * list and accepts this server as the bootstrap server. A majority is not enough: servers added to
+ * the configuration file of a running cluster could then bootstrap a second one.
  */
 export function tryToFound(replica: Replica, turn: Turn): void {
   const isCluster =
@@ -34,7 +34,7 @@ export function tryToFound(replica: Replica, turn: Turn): void {
   }));
   if (members.some(({ directoryId }) => directoryId === undefined)) return;
   adoptConfig(replica, turn, { clusterId: identity.proposedClusterId, id: foundingId, members });
-  // Nobody can have led before: there is nothing to wait for.
+  // A new cluster has no leader to wait for, so campaign immediately.
   replica.election.deadline = turn.now;
 }
 

@@ -12,9 +12,8 @@ import { mayJoin, waitToBeAdded } from './join.ts';
 import { endDeparture } from './removal.ts';
 import { objectionTo, type Sender } from './validate-config.ts';
 
-/* How a configuration becomes ours, and what changes with it. */
 
-/** Takes over a newer configuration, if it is to be believed (see adoption). */
+/** Adopts a newer configuration if it passes the checks in validate-config.ts. */
 export function adoptConfig(
   replica: Replica,
   turn: Turn,
@@ -26,11 +25,11 @@ export function adoptConfig(
   if (!isBelieved(replica, turn, config, sender)) return;
   if (own === undefined && !mayJoin(replica, turn, config, sender.id)) return;
 
-  // Rule 3: in an older term we could elect a leader by voters that its rivals no longer count.
+  // Rule 3: in an older term, we could elect a leader with voters that its rivals no longer count.
   observeTerm(replica, turn, config.id.term);
-  // Whoever supports our candidacy has not heard of it: its quorum may be another one.
+  // End any campaign: its votes were cast under the old configuration, whose quorum may differ.
   const isCandidacy = replica.role === 'candidate' || replica.role === 'preCandidate';
-  // Only the leader of a term makes configurations of it.
+  // A configuration of the current term proves that the term already has a leader.
   const isLed = config.id.term === replica.term;
   if (isCandidacy) becomeFollower(replica, turn, isLed ? 'anotherLeader' : 'newerConfig');
   const isNew = replica.role === 'fresh';
@@ -39,7 +38,7 @@ export function adoptConfig(
     replica.role = 'follower';
     restartElectionTimer(replica, turn.now);
   }
-  // An old server may not know the identity yet; nobody forgets it over that.
+  // Keep our cluster ID if the sender does not have one yet.
   const clusterId = own?.clusterId;
   const isNameless = config.clusterId === undefined && clusterId !== undefined;
   installConfig(replica, turn, isNameless ? { ...config, clusterId } : config);
@@ -52,12 +51,12 @@ function isBelieved(replica: Replica, turn: Turn, config: Config, sender: Sender
   const objection = objectionTo(replica, config, sender);
   if (objection === undefined) return true;
   if (objection === 'unrelated') tellRarely(replica, turn, { type: 'configUnrelated' });
-  // Even who may not vouch for a cluster keeps us from founding another one.
+  // Even an untrusted configuration shows that a cluster exists, so do not bootstrap another.
   if (replica.config === undefined) waitToBeAdded(replica, turn, sender.id);
   return false;
 }
 
-/** Makes the configuration ours: from here on, its voters count. */
+/** Persists and activates a configuration. All quorums use its voters from now on. */
 export function installConfig(replica: Replica, turn: Turn, config: Config): void {
   forgetReplaced(replica, config);
   replica.config = config;
@@ -68,7 +67,10 @@ export function installConfig(replica: Replica, turn: Turn, config: Config): voi
   if (source !== undefined && !replica.peers.has(source)) dropSource(replica, turn, 'removed');
 }
 
-/** With another directory it is another server: it counts its boots and its streams anew. */
+/**
+ * Drops the state of peers whose data directory changed. Their incarnations and pull IDs start
+ * over.
+ */
 function forgetReplaced(replica: Replica, next: Config): void {
   for (const { id, directoryId } of replica.config?.members ?? []) {
     if (memberOf(next, id)?.directoryId === directoryId) continue;

@@ -4,24 +4,26 @@ import type { Replica } from '../state/replica.ts';
 import { type Turn, tell } from '../state/step-context.ts';
 import type { Config, ConfigId, NodeId, Term } from '../state/types.ts';
 
-/* A server that belongs to no cluster yet: which one it may join, and which it waits for. */
+/* Decides which cluster a fresh server may join. */
 
-/** The configuration that founds a cluster. */
+/** The ID of a cluster's first configuration. */
 export const foundingId: ConfigId = { term: 0 as Term, version: 1 };
 
-/** Of the servers of a file, the first one by name. */
+/** Returns the server that bootstraps the cluster: the one with the lowest ID. */
 export const founderOf = (servers: readonly NodeId[]): NodeId | undefined =>
   [...servers].sort((a, b) => (a < b ? -1 : 1))[0];
 
 /**
- * A fresh server joins only a configuration that names its data directory. A founder itself must be
- * the one that we answered: it may have been wiped since it founded, and there would be two
- * founding configurations. Whoever else has one has joined it, and so no other can be founded.
+ * Whether a fresh server may join the configuration, which must list its data directory.
+ *
+ * A first configuration sent by the bootstrap server must come from the directory that we accepted.
+ * That server may have been wiped since, which would allow two first configurations. Any other
+ * sender has already joined, so no second bootstrap is possible.
  */
 export function mayJoin(replica: Replica, turn: Turn, config: Config, from: NodeId): boolean {
   const { id, directoryId } = replica.identity;
   const own = memberOf(config, id);
-  // We have said that we wait in a newer one: an older one came to nothing, or is over.
+  // We already reported waiting under this configuration or a newer one, so it is obsolete.
   if (compareConfigIds(config.id, replica.newcomer.awaitedIn) <= 0) return false;
   if (own === undefined) {
     waitToBeAdded(replica, turn, from);
@@ -45,7 +47,7 @@ export function mayJoin(replica: Replica, turn: Turn, config: Config, from: Node
   return memberOf(config, founder)?.directoryId === replica.newcomer.sponsor;
 }
 
-/** There is a cluster already, and it does not name us yet. */
+/** Records that a cluster exists which does not include this server yet. */
 export function waitToBeAdded(replica: Replica, turn: Turn, by: NodeId): void {
   if (!replica.newcomer.isWaitingTold) tell(turn, { type: 'waitingToBeAdded', by });
   replica.newcomer.isWaitingTold = true;

@@ -1,16 +1,16 @@
 import { memberOf } from '../state/quorum.ts';
 import type { Config, Member, MemberChange, NodeId } from '../state/types.ts';
 
-/* What becomes of a list of members when somebody wants something else. No vote counts here. */
+/* Applies requested changes to a member list. Quorum checks are in reconfigure.ts. */
 
-/** Every fact is known to everybody: beyond this, gossip costs more than a cluster is worth. */
+/** Every server gossips every member's fact, which becomes too expensive in larger clusters. */
 const membersMax = 31;
 
 export type Changed =
   | { readonly type: 'changed'; readonly members: readonly Member[] }
   | { readonly type: 'refused'; readonly problem: string };
 
-/** The members after the changes; the same list when all is as it is wanted already. */
+/** Applies the changes, or refuses them. Returns the same array if they have no effect. */
 export function changedMembers(
   { members }: Config,
   changes: readonly MemberChange[],
@@ -34,9 +34,9 @@ function problemOf(
   const replaced = changes.filter(({ type }) => type === 'replace');
   const [first] = replaced;
   if (first === undefined) return undefined;
-  if (changes.length > 1) return 'a replacement takes away a vote: it must come alone';
+  if (changes.length > 1) return 'a replacement removes a voter and cannot be combined with other changes';
   if (!members.some(({ id }) => id === first.id)) return `there is no member ${first.id}`;
-  return first.id === leader ? `${leader} leads, so its data directory is not lost` : undefined;
+  return first.id === leader ? `cannot replace ${leader}: it is the leader, so its data directory is not lost` : undefined;
 }
 
 function applied(members: readonly Member[], change: MemberChange): readonly Member[] {
@@ -47,7 +47,7 @@ function applied(members: readonly Member[], change: MemberChange): readonly Mem
       return put(members, member, change);
     case 'remove':
       if (member === undefined || member.isLeaving) return members;
-      // Nobody has heard of it yet.
+      // The server never joined, so it can be dropped immediately.
       if (member.directoryId === undefined) return members.filter(other => other !== member);
       return members.map(other => (other === member ? { ...other, isLeaving: true } : other));
     case 'replace':
@@ -79,13 +79,13 @@ function problemOfList(members: readonly Member[]): string | undefined {
   const users = new Map<string, NodeId>();
   for (const { id, address } of members) {
     const other = users.get(address);
-    if (other !== undefined) return `${id} cannot be at ${address}: that is where ${other} is`;
+    if (other !== undefined) return `${id} cannot use ${address}: the address belongs to ${other}`;
     users.set(address, id);
   }
   return undefined;
 }
 
-/** Whoever votes in one list and not in the other. */
+/** Returns the servers that are voters in exactly one of the two configurations. */
 export const voterDifference = (before: Config, after: Config): NodeId[] =>
   [...new Set([...before.members, ...after.members].map(({ id }) => id))].filter(id => {
     const [old, young] = [memberOf(before, id), memberOf(after, id)];

@@ -16,12 +16,12 @@ import { type Changed, changedMembers, voterDifference } from './member-changes.
 import { livesIn } from './removal.ts';
 
 /*
- * Changes of the members, made by the leader: from what is wanted (members that are to come, or to
- * go) to what is, one voter at a time. The configuration is no entry of the log; it travels like
- * gossip, and the newest one wins (Schultz, Dardik, Tripakis: MongoDB's logless reconfiguration).
+ * Membership changes. The leader moves toward the desired membership one voter at a time. The
+ * configuration is not a log entry: it spreads by gossip, and the newest one wins (Schultz, Dardik,
+ * Tripakis: MongoDB's logless reconfiguration).
  */
 
-/** Requests that wait; a leader that cannot make any progress must not collect them for ever. */
+/** Limits queued membership requests, which would pile up on a leader that cannot make progress. */
 const requestsMax = 64;
 
 type ChangeMembers = Extract<Event, { type: 'changeMembers' }>;
@@ -33,7 +33,7 @@ export function onChangeMembers(
 ): void {
   if (leadership === undefined) answer(turn, id, { type: 'refused', reason: 'notLeader', leader });
   else if (leadership.memberRequests.length >= requestsMax) {
-    const problem = 'too many changes of the members wait already: a majority must be up first';
+    const problem = 'too many membership changes are pending; check that a majority of servers is up';
     answer(turn, id, unsafe(problem));
   } else leadership.memberRequests.push({ id, changes, configId: undefined });
 }
@@ -44,7 +44,9 @@ const unsafe = (problem: string): RequestAnswer => ({
   problem,
 });
 
-/** One step toward what is wanted, when the step before is safe. */
+/**
+ * Takes the next step toward the desired membership once the current configuration is installed.
+ */
 export function advanceMembership(replica: Replica, turn: Turn): void {
   const { leadership, config } = replica;
   if (leadership === undefined || config === undefined) return;
@@ -57,9 +59,9 @@ export function advanceMembership(replica: Replica, turn: Turn): void {
 }
 
 /**
- * May there be a next configuration? Only when a majority of this one's voters has it, in our term
- * (so no older one can elect a leader any more), and everything that was committed under older ones
- * is committed under this one, too.
+ * Whether it is safe to create the next configuration. A majority of the current voters must have
+ * this one in our term, so that no older one can elect a leader. Every entry committed under older
+ * configurations must also be committed under this one.
  */
 export function isInstalled(replica: Replica, config: Config): boolean {
   const { term, commit, identity } = replica;
@@ -102,7 +104,7 @@ function take(
   leadership.memberRequests = [...rest, { ...request, configId: id }];
 }
 
-/** The members that there shall be; or the answer, if nothing is to be done, or may be. */
+/** Returns the new member list, or the response if the request is refused or changes nothing. */
 function decide(
   replica: Replica,
   config: Config,
@@ -116,14 +118,14 @@ function decide(
   return problem === undefined ? changed : unsafe(problem);
 }
 
-/** Would there be a majority, when everybody has come who is to come, and gone who is to go? */
+/** Returns an error message unless a majority is alive both now and after all pending changes. */
 function problemOf(
   replica: Replica,
   members: readonly Member[],
   now: MonotonicMs,
 ): string | undefined {
   const staying = members.filter(({ isLeaving }) => !isLeaving);
-  // Whoever does not vote yet must catch up before it does: then it is alive.
+  // Count non-voters as alive, because they are promoted only after they catch up.
   const alive = staying.filter(member => !member.isVoter || isAlive(replica, member, now));
   const voters = members.filter(({ isVoter }) => isVoter);
   const living = voters.filter(member => isAlive(replica, member, now));
@@ -146,7 +148,7 @@ function isAlive(replica: Replica, { id, directoryId }: Member, now: MonotonicMs
   return now - known.writtenAt < replica.timings.electionTimeoutMs;
 }
 
-/** Newcomers first: only when all of them vote, somebody goes. */
+/** Makes at most one configuration change. Voters are removed only after all new members vote. */
 function walk(replica: Replica, turn: Turn, config: Config): void {
   const isDone =
     nameNewcomer(replica, turn, config) ||
@@ -157,10 +159,9 @@ function walk(replica: Replica, turn: Turn, config: Config): void {
 }
 
 /**
- * A server that was added has shown up: from now on it is the one with this directory. It must have
- * heard of this very configuration, or an old fact could name a directory that was given up since.
- * (Facts of newcomers that are silent are forgotten.) One of an older version could not follow; it
- * is waited for until it has been updated.
+ * Makes an added server a learner once it appears, by recording its data directory. Its fact must
+ * refer to the current configuration, or a stale fact could bring back a directory that has since
+ * been replaced. A server that does not support the cluster's feature level must be upgraded first.
  */
 function nameNewcomer(replica: Replica, turn: Turn, config: Config): boolean {
   for (const member of config.members) {
@@ -177,8 +178,8 @@ function nameNewcomer(replica: Replica, turn: Turn, config: Config): boolean {
 }
 
 /**
- * Newer commands may have been let into the log before anybody knew of the newcomer: which are in
- * use is known when all of it is applied that was there when the newcomer showed up.
+ * Whether the cluster's feature level is known for admitting a new server. Entries appended before
+ * the server appeared may raise the level, so they must be applied first.
  */
 function isLevelKnown({ leadership, log, appliedIndex }: Replica, { id }: Config): boolean {
   if (leadership === undefined) return false;
@@ -207,7 +208,10 @@ function promoteLearner(replica: Replica, turn: Turn, config: Config): boolean {
   return true;
 }
 
-/** Holds it durably, in our term, what was committed one heartbeat ago? */
+/**
+ * Whether the member is in our term and durably holds all entries committed as of the last
+ * heartbeat.
+ */
 function hasCaughtUp(replica: Replica, { id, directoryId }: Member): boolean {
   const fact = replica.facts.get(id)?.fact;
   if (fact === undefined || directoryId === undefined || fact.directoryId !== directoryId) {
@@ -218,11 +222,14 @@ function hasCaughtUp(replica: Replica, { id, directoryId }: Member): boolean {
   return isOurs && fact.durable.index >= (replica.leadership?.catchUpIndex ?? 0);
 }
 
-/** If not, it would stop at the first command that it does not know. */
+/**
+ * Whether the server supports the feature level in use. If not, it would halt on an unknown
+ * command.
+ */
 const knowsCommands = (replica: Replica, fact: Fact): boolean =>
   fact.commandLevel >= replica.commandLevel;
 
-/** Would the voters of the list go on at once, with what is committed on most of their disks? */
+/** Whether a majority of the voters in `members` is alive and caught up. */
 function hasSoundMajority(replica: Replica, members: readonly Member[], now: MonotonicMs): boolean {
   const voters = members.filter(isVoterNow);
   const sound = voters.filter(
@@ -253,7 +260,7 @@ function drop(replica: Replica, turn: Turn, config: Config, member: Member): voi
 const replaced = ({ members }: Config, member: Member, by: Member): Member[] =>
   members.map(other => (other === member ? by : other));
 
-/** A new configuration: ours at once, everybody's as soon as they hear of it. */
+/** Creates the next configuration, installs it locally and broadcasts it. */
 function makeConfig(
   replica: Replica,
   turn: Turn,
@@ -262,10 +269,10 @@ function makeConfig(
 ): Config {
   const { term } = replica;
   const next: Config = { ...config, id: { term, version: config.id.version + 1 }, members };
-  // Otherwise two of its quorums might not have a server in common.
-  assert(voterDifference(config, next).length <= 1, 'I12: one voter comes or goes at a time');
+  // Otherwise quorums of the old and the new configuration might not overlap.
+  assert(voterDifference(config, next).length <= 1, 'I12: at most one voter changes at a time');
   installConfig(replica, turn, next);
-  // Rounds that the voters of older configurations have seen say nothing about this one's.
+  // Rounds confirmed by the old voters do not establish a lease under the new configuration.
   distrustLease(replica);
   startRound(replica, turn);
   greetAll(replica, turn);

@@ -6,12 +6,12 @@ import { type Turn, tell } from '../state/step-context.ts';
 import type { Config, Fact, Position } from '../state/types.ts';
 
 /*
- * How a server leaves that the newest configuration it knows does not name. It cannot go at once:
- * the leader that made this configuration may have been deposed before anybody else heard of it,
- * and then the next leader still counts on us.
+ * Shuts down a server that its newest configuration no longer includes. It cannot stop immediately:
+ * the leader may have been deposed before that configuration reached any other server, in which
+ * case the next leader still needs this one.
  */
 
-/** Once per heartbeat: stays, comes back, or goes for good. */
+/** Runs every heartbeat to start, cancel or complete this server's removal. */
 export function considerDeparture(replica: Replica, turn: Turn): void {
   const { config, identity } = replica;
   const departure = replica.departure.state;
@@ -31,19 +31,22 @@ export function considerDeparture(replica: Replica, turn: Turn): void {
   }
   if (departure === 'done' || !isDispensable(replica, config)) return;
   replica.departure.state = 'done';
-  // Else, after a restart, it would ask again, and those who could tell it may be gone by then.
+  // Persist the removal: after a restart, the servers that could confirm it may be gone.
   turn.effects.push({ type: 'remember', what: { isDeparted: true } });
   tell(turn, { type: 'removed', isReplaced });
   turn.effects.push({ type: 'removed' });
 }
 
-/** In an earlier life; nobody who could say so need be there any more. */
+/** Logs once that this server was removed before its last restart. */
 function tellThatItLeft(replica: Replica, turn: Turn): void {
   if (!replica.newcomer.isWaitingTold) tell(turn, { type: 'leftBefore' });
   replica.newcomer.isWaitingTold = true;
 }
 
-/** Called before a configuration is taken over that names us again: we are counted on. */
+/**
+ * Clears the persisted removal. Call it before adopting a configuration that adds this server
+ * again.
+ */
 export function endDeparture(replica: Replica, turn: Turn): void {
   if (replica.departure.state !== 'done') return;
   replica.departure.state = 'none';
@@ -51,9 +54,9 @@ export function endDeparture(replica: Replica, turn: Turn): void {
 }
 
 /**
- * Does a quorum of the configuration's voters do without us? They have it, in its own term, so
- * that nobody is elected by an older one any more; and what our disk may have helped to commit is
- * on theirs.
+ * Whether this server can safely stop. A quorum of voters must have the configuration in its own
+ * term, so that no older one can elect a leader, and must durably hold every entry that this server
+ * may have helped to commit.
  */
 function isDispensable({ facts, log }: Replica, config: Config): boolean {
   const last = lastPosition(log);
@@ -65,10 +68,13 @@ function isDispensable({ facts, log }: Replica, config: Config): boolean {
   return isQuorum(config, new Set(independent.map(({ id }) => id)));
 }
 
-/** Has the owner this very configuration, and has it not moved on to a later term? */
+/** Whether the fact's owner has exactly this configuration and is still in its term. */
 export const livesIn = ({ id }: Config, { term, configId }: Fact): boolean =>
   term === id.term && compareConfigIds(configId, id) === 0;
 
-/** Only the leader of a term writes its entries: who has one has what was committed before. */
+/**
+ * Whether a log that is durable up to `durable` has all committed entries up to `last`. Only a
+ * term's leader writes its entries, so holding one implies holding everything committed earlier.
+ */
 const covers = ({ id }: Config, durable: Position, last: Position): boolean =>
   durable.term === id.term && comparePositions(durable, last) >= 0;

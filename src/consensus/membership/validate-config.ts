@@ -3,25 +3,27 @@ import type { Replica } from '../state/replica.ts';
 import type { Config, Identity } from '../state/types.ts';
 
 /*
- * Which configuration is believed, and from whom. Whoever has made us believe one decides which
- * majorities count, for good: it is on our disk from then on.
+ * Decides whether to trust a received configuration. An adopted configuration is persisted and
+ * defines all later quorums, so accepting a wrong one does permanent damage.
  */
 
 export type Sender = Pick<Identity, 'id' | 'directoryId'>;
 
 export type Objection =
-  /** It is of another cluster, or who sends it is a member of neither ours nor the new one. */
+  /**
+   * It belongs to another cluster, or the sender is in neither our configuration nor the new one.
+   */
   | 'stranger'
-  /** It has no voter in common with ours and does not name us: who knows where it comes from. */
+  /** It shares no voter with our configuration and does not include this server. */
   | 'unrelated';
 
 /**
- * Why a configuration is not believed although it is newer than ours; undefined when it is.
+ * Returns why a newer configuration must be rejected, or undefined if it can be trusted.
  *
- * It must follow from ours. Voters change one at a time, so neighbouring configurations share
- * voters (by directory: names come from files). A server that was away for more changes than that
- * is still reached by what names it. Only one that was away while it was removed *and* all others
- * were replaced is not: nothing that it knows vouches for what it hears.
+ * It must descend from ours. Voters change one at a time, so consecutive configurations share
+ * voters (compared by data directory, since names can be reused). A server that missed more changes
+ * still accepts a configuration that includes it. Only a server that missed both its own removal
+ * and the replacement of all other voters cannot verify the new configuration.
  */
 export function objectionTo(
   { config: own, identity }: Pick<Replica, 'config' | 'identity'>,

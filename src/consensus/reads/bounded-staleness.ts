@@ -5,18 +5,19 @@ import type { HeartbeatReply, MonotonicMs } from '../state/types.ts';
 import { stretched } from './leader-lease.ts';
 
 /*
- * Reads of bounded staleness, from any server and without synchronized clocks.
+ * Bounded-staleness reads on any server, without synchronized clocks.
  *
- * A leader knows everything that was committed when it started a round that a quorum has seen.
- * Who asks it learns so much as of the moment of its question, by its own clock, and may pass it on
- * in the same way: ages add up along the path, and time on the wire only makes them greater.
+ * A leader knows every entry that was committed when its newest confirmed round started. That time
+ * and position are its horizon. A peer learns the horizon from a heartbeat reply, dates it from
+ * when it sent the heartbeat, and can pass it on in the same way. Ages add up along the path, and
+ * network delay only overestimates them.
  */
 
-/** The newest moment of which this server knows everything that was committed by then. */
+/** Returns the latest time for which this server knows the commit position, with that position. */
 export function horizonOf(replica: Replica): Horizon | undefined {
   const { leadership, commit, term } = replica;
   const { horizon } = replica.freshness;
-  // Before a commit of our own term we may not know what older leaders have committed.
+  // Until an entry of our term commits, our commit index may lag behind an earlier leader's.
   if (leadership === undefined || leadership.confirmedRound === 0 || commit.term !== term) {
     return horizon;
   }
@@ -24,19 +25,22 @@ export function horizonOf(replica: Replica): Horizon | undefined {
   return { asOf: leadership.confirmedAt, upTo: commit };
 }
 
-/** How old the horizon is at most, by any clock. */
+/** Returns an upper bound on the horizon's age, allowing for clock drift. */
 export const staleMsOf = ({ timings }: Replica, { asOf }: Horizon, now: MonotonicMs): number =>
   stretched(timings, Math.max(0, now - asOf));
 
-/** The machine slept, or its clock was set: how old anything from before is, nobody knows. */
+/** Discards the horizon after a suspend or a clock jump, because its age is then unknown. */
 export function distrustHorizon(replica: Replica, now: MonotonicMs): void {
   replica.freshness.horizon = undefined;
   replica.freshness.clockTrustedSince = now;
 }
 
-/** A peer has answered our question of `probeMs`: what was committed then, less its own age. */
+/**
+ * Adopts the horizon in a heartbeat reply if it is newer. Its time is our send time minus the
+ * reported age.
+ */
 export function learnHorizon(replica: Replica, { probeMs, staleMs, upTo }: HeartbeatReply): void {
-  // Asked before the machine slept: the answer is older than our clock tells.
+  // Ignore replies to heartbeats sent before a clock jump: they may be older than they appear.
   if (staleMs === undefined || probeMs < replica.freshness.clockTrustedSince) return;
   const asOf = later(probeMs as MonotonicMs, -stretched(replica.timings, staleMs));
   if (replica.freshness.horizon === undefined || asOf > replica.freshness.horizon.asOf)

@@ -4,49 +4,52 @@ import { later } from '../state/time.ts';
 import type { LogIndex, MonotonicMs, Term, Timings } from '../state/types.ts';
 
 /*
- * Leases: for a while after a quorum has seen a round, its leader may answer reads alone.
+ * Leader leases, modelled on YugabyteDB's. For a limited time after starting a round that a quorum
+ * has seen, the leader can serve reads without contacting other servers.
  *
- * Nobody promises anything. Every vote tells how long a leader of an older term may still hold its
- * lease, and the new leader commits nothing until then: so nothing is true that the old one could
- * not know. Only durations on monotonic clocks are exchanged; time on the wire makes the wait
- * longer, never shorter. After YugabyteDB's leader leases.
+ * Voters do not promise to withhold votes. Instead, each vote reports how long an earlier leader
+ * may still hold a lease, and the new leader commits nothing until then, so the old leader's reads
+ * cannot be stale. Servers exchange only monotonic durations; network delay can only lengthen the
+ * wait.
  */
 
-/** A duration of one clock, made so long that it is over on every clock. */
+/** Lengthens a duration so that, when it ends locally, the original has ended on every clock. */
 export const stretched = ({ clockDriftMax }: Timings, durationMs: number): number =>
   (durationMs * (1 + clockDriftMax)) / (1 - clockDriftMax);
 
-/** What is left of a duration of one clock when every clock shall say that it is not over. */
+/** Shortens a duration so that it ends locally before the original ends on any clock. */
 const shortened = ({ clockDriftMax }: Timings, durationMs: number): number =>
   (durationMs * (1 - clockDriftMax)) / (1 + clockDriftMax);
 
 /**
- * For how long this server may answer reads alone from what it has committed, in milliseconds of
- * its clock; 0 when it may not.
+ * Returns how much longer this server may serve lease reads, in milliseconds; 0 without a lease.
  */
 export function leaseRemainingMs(replica: Replica, now: MonotonicMs): number {
   const { leadership, timings } = replica;
   if (leadership === undefined || leadership.isLeaseReleased) return 0;
   if (leadership.confirmedRound < leadership.leaseFromRound) return 0;
-  // Before that, we may not know of everything that older leaders have committed.
+  // Until an entry of our term commits, our commit index may lag behind an earlier leader's.
   if (replica.commit.term !== replica.term) return 0;
-  // It counts from the start of the round, which is before any voter has seen it.
+  // The lease runs from the start of the round, which is before any voter saw it (rule 11).
   const endsAt = later(leadership.confirmedAt, shortened(timings, timings.leaseMs));
   return Math.max(0, endsAt - now);
 }
 
-/** A read on the lease of one term, once everything up to `index` is applied. */
+/** A read under the lease of `term`. It can be served once the log is applied up to `index`. */
 export type LeaseRead = { readonly term: Term; readonly index: LogIndex };
 
-/** Undefined when a quorum must be asked. */
+/**
+ * Starts a lease read. Returns undefined without a valid lease; the caller then needs a quorum
+ * read.
+ */
 export function beginLeaseRead(replica: Replica, now: MonotonicMs): LeaseRead | undefined {
   if (leaseRemainingMs(replica, now) <= 0) return undefined;
   return { term: replica.term, index: replica.commit.index };
 }
 
 /**
- * To be asked when the answer is ready: what is left of the lease that it rests on. At 0 the answer
- * must not leave. The process may have been paused in the middle of the read.
+ * Returns the time left on the read's lease. Call it just before responding, and do not respond if
+ * it is 0: the process may have been paused during the read.
  */
 export const leaseReadRemainingMs = (
   replica: Replica,
@@ -54,16 +57,17 @@ export const leaseReadRemainingMs = (
   now: MonotonicMs,
 ): number => (replica.term === read.term ? leaseRemainingMs(replica, now) : 0);
 
-/** The lease counts anew from the next round. */
+/** Invalidates the lease until a round started after this call is confirmed. */
 export function distrustLease({ leadership }: Replica): void {
   if (leadership !== undefined) leadership.leaseFromRound = leadership.round + 1;
 }
 
 /**
- * A round was seen: from now on this server owes its leader a lease of that leader's length, also
- * after a restart. Its own settings do not matter. If each voter counted by its own file, then
- * during a change of the settings, from one server to the next, a leader with a lease of 5 s could
- * answer alone for 4 s after voters that believe in 1 s have let somebody else commit.
+ * Records the lease implied by a round just seen. This server must honour it even after a restart.
+ *
+ * The duration is the leader's setting, not ours. Otherwise, during a rolling change of settings, a
+ * leader with a 5 s lease could serve reads for 4 s after voters configured with 1 s had let a new
+ * leader commit.
  */
 export function owe(replica: Replica, turn: Turn, leaseMs: number): void {
   replica.leases.seenAt = turn.now;
@@ -71,7 +75,10 @@ export function owe(replica: Replica, turn: Turn, leaseMs: number): void {
   if (leaseMs > replica.leases.owedMs) rememberOwed(replica, turn, leaseMs);
 }
 
-/** Once per heartbeat: a longer lease of former times is over, and need not be remembered. */
+/**
+ * Runs every heartbeat to lower the persisted lease duration once an earlier, longer lease has
+ * expired.
+ */
 export function forgetLongerLease(replica: Replica, turn: Turn): void {
   const {
     seenMs: seenLeaseMs,
@@ -83,24 +90,24 @@ export function forgetLongerLease(replica: Replica, turn: Turn): void {
   }
 }
 
-/** Durable before the fact leaves that tells the leader that its round was seen. */
+/** Persists the lease duration before any message acknowledges the round. */
 function rememberOwed(replica: Replica, turn: Turn, leaseOwedMs: number): void {
   replica.leases.owedMs = leaseOwedMs;
   turn.effects.push({ type: 'remember', what: { leaseOwedMs } });
 }
 
-/** Remembers how long the leader of the term that we are about to leave may hold its lease. */
+/** Records when the current leader's lease ends. Call it before moving to a higher term. */
 export function leaveTerm(replica: Replica): void {
   const endsAt = later(replica.leases.seenAt, replica.leases.seenMs);
   replica.leases.olderEndsAt = Math.max(replica.leases.olderEndsAt, endsAt) as MonotonicMs;
   replica.leases.isOlderReleased = false;
 }
 
-/** How long a leader of a term before ours may still hold a lease, as far as we know. */
+/** Returns how much longer a leader of an earlier term may hold a lease, as far as we know. */
 export const olderLeaseMs = (replica: Replica, now: MonotonicMs): number =>
   replica.leases.isOlderReleased ? 0 : Math.max(0, replica.leases.olderEndsAt - now);
 
-/** A voter of ours knows of an older lease: nothing is committed before it is over. */
+/** Defers commits until an earlier leader's lease, as reported by a voter, has expired. */
 export function deferCommit(replica: Replica, now: MonotonicMs, leaseMs: number): void {
   if (leaseMs <= 0) return;
   const endsAt = later(now, stretched(replica.timings, leaseMs));
@@ -110,7 +117,7 @@ export function deferCommit(replica: Replica, now: MonotonicMs, leaseMs: number)
   ) as MonotonicMs;
 }
 
-/** The older lease is over by every clock. */
+/** Allows commits again once the earlier leader's lease has expired on every clock. */
 export function endDeferral(replica: Replica, turn: Turn): void {
   const { deferCommitUntil } = replica.leases;
   if (deferCommitUntil === undefined || turn.now < deferCommitUntil) return;

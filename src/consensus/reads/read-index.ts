@@ -4,12 +4,12 @@ import { greetAll } from '../gossip/heartbeat.ts';
 import type { Replica } from '../state/replica.ts';
 import { answer, type Turn } from '../state/step-context.ts';
 
-/** More reads than this wait for nobody; they are refused and may be tried again. */
+/** Limits pending reads. Further reads are refused and can be retried. */
 const waitingReadsMax = 10_000;
 
 /**
- * A linearizable read (Raft dissertation §6.4): the leader must still have been the leader after
- * the read began. A quorum that has seen a round started since then proves it.
+ * Queues a linearizable read (ReadIndex, Raft dissertation §6.4). The read waits until a quorum has
+ * seen a round started after it arrived, which proves that this server was still the leader.
  */
 export function onRead(replica: Replica, turn: Turn, id: number): void {
   const { leadership } = replica;
@@ -21,8 +21,8 @@ export function onRead(replica: Replica, turn: Turn, id: number): void {
 }
 
 /**
- * Starts the round that waiting reads need. One at a time: what arrives meanwhile shares the next,
- * so that a thousand reads cost as many messages as one.
+ * Starts a round for pending reads unless one is in flight. Reads that arrive in the meantime share
+ * the next round, so the message count does not grow with the number of reads.
  */
 export function startReadRound(replica: Replica, turn: Turn): void {
   const { leadership } = replica;
@@ -38,7 +38,7 @@ export function startReadRound(replica: Replica, turn: Turn): void {
 export function releaseReads(replica: Replica, turn: Turn): void {
   const { leadership, commit, term } = replica;
   assert(leadership !== undefined, 'only a leader serves reads');
-  // Before that we may not know of everything that older leaders have committed.
+  // Until an entry of our term commits, our commit index may lag behind an earlier leader's.
   if (commit.term !== term) return;
   const isReady = ({ round }: { round: number }): boolean => round <= leadership.confirmedRound;
   for (const read of leadership.reads.filter(isReady)) {

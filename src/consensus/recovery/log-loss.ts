@@ -8,14 +8,16 @@ import { type Turn, tell } from '../state/step-context.ts';
 import type { Fact, HeartbeatReply, LogIndex, NodeId, Position, Term } from '../state/types.ts';
 
 /*
- * A server that has lost a part of the log that it acknowledged. Its acknowledgement may have
- * committed entries, so it must neither elect somebody who lacks them nor be taken for one that
- * holds them: two servers with emptied logs would outvote the third, and have its committed entries
- * removed. So it has no vote and reports no durable position, until it holds what a leader has
- * confirmed after it came up. (Its own word that it holds enough would be worth nothing.)
+ * Recovery of a server that has lost log entries it had acknowledged. Those entries may be
+ * committed, so the server must neither elect a leader that lacks them nor be counted as holding
+ * them. Otherwise two servers with emptied logs could outvote the third and make it truncate
+ * committed entries.
+ *
+ * The server does not vote or report a durable position until it reaches a commit position that a
+ * leader confirmed after this boot. It cannot determine by itself how much it lost.
  */
 
-/** Found out only now: the log is shorter than others know it to have been. */
+/** Enters recovery because a peer knows that our log once reached `heldBefore`. */
 export function beginRecovery(replica: Replica, turn: Turn, heldBefore: Position): void {
   if (replica.recovery.isRecovering) return;
   if (replica.role !== 'fresh') becomeFollower(replica, turn, 'recovering');
@@ -27,12 +29,13 @@ export function beginRecovery(replica: Replica, turn: Turn, heldBefore: Position
 }
 
 /**
- * A leader's answer to a question of this boot. The question told it that nothing of what we
- * reported in earlier boots counts any more, so whatever our lost entries have helped to commit
- * lies at or below its commit position. Only the leader's own answer will do: it might still commit
- * by our old report while others tell us how far it has come. And only its own fact, which comes
- * with every message: while its clock is not to be trusted, it passes on as `upTo` what others have
- * told it, which may be less than it has committed.
+ * Sets the recovery target from the leader's reply to a heartbeat of this boot. That heartbeat
+ * superseded our acknowledgements from earlier boots, so every entry they helped to commit is at or
+ * below the leader's commit position.
+ *
+ * A relayed position is not enough, because the leader might still be counting our old
+ * acknowledgement. The target comes from the leader's fact, not from `upTo`: after a clock jump,
+ * `upTo` is a horizon learned from peers and can be lower.
  */
 export function learnRecoveryTarget(
   replica: Replica,
@@ -42,19 +45,19 @@ export function learnRecoveryTarget(
   if (!replica.recovery.isRecovering || replica.recovery.target !== undefined) return;
   const fact = replica.facts.get(from)?.fact;
   if (fact?.role !== 'leader' || fact.term !== replica.term) return;
-  // Before a commit of its own term it may not know of everything that is committed.
+  // Until an entry of its term commits, the leader's commit index may be too low.
   const isConfirmed = fact.commit.term === fact.term;
   if (isConfirmed && probeMs >= replica.bootedAt) replica.recovery.target = fact.commit;
 }
 
-/** It holds everything that it may have helped to commit: from here on it counts again. */
+/** Ends recovery once the target is durable here. The server then counts toward quorums again. */
 export function advanceRecovery(replica: Replica, turn: Turn): void {
   const { log } = replica;
   const { target } = replica.recovery;
   if (!replica.recovery.isRecovering || target === undefined) return;
   const isHeld = target.index <= log.base.index || holds(log, target);
   if (!isHeld || replica.durableIndex < target.index) return;
-  assert(replica.role !== 'leader', 'nobody leads with a log that has lost a part');
+  assert(replica.role !== 'leader', 'a recovering server must not be the leader');
   replica.recovery.isRecovering = false;
   replica.recovery.target = undefined;
   replica.isReportDue = true;
@@ -63,14 +66,14 @@ export function advanceRecovery(replica: Replica, turn: Turn): void {
 }
 
 /**
- * Others tell us what they know of us. Did we hold more before than we do now, and does no removal
- * of ours account for that? A log that reaches as far may be older all the same: it is the position
- * that counts, not the index.
+ * Enters recovery if a peer's copy of our fact shows a durable position that our log lacks and no
+ * truncation of ours explains. Compares positions, not indexes: an equally long log can end in an
+ * older term.
  */
 export function compareWithEarlier(replica: Replica, turn: Turn, { durable }: Fact): void {
   const { log, commit } = replica;
   const { removedFrom } = replica.recovery;
-  // What was committed at its index is here; if it was another entry, nobody needs it.
+  // At or below our commit index we have the committed entry, so any other entry there is obsolete.
   if (durable.index <= commit.index || comparePositions(durable, lastPosition(log)) <= 0) return;
   const wasRemoved =
     removedFrom !== undefined &&
@@ -79,13 +82,14 @@ export function compareWithEarlier(replica: Replica, turn: Turn, { durable }: Fa
   if (!wasRemoved) beginRecovery(replica, turn, durable);
 }
 
-/** Remembers a removal before it happens, so that it is not taken for a loss later. */
+/** Persists a truncation before it happens, so that it is not mistaken for log loss later. */
 export function noteRemoval(replica: Replica, turn: Turn, fromIndex: LogIndex): void {
   const { term } = lastPosition(replica.log);
   const kept = positionAt(replica.log, fromIndex - 1);
   const earlier = replica.recovery.removedFrom;
-  // While what is kept is older than what was removed before, an old report of that would look like
-  // a loss: the record covers both. Only then, or its index could only fall, and hide real losses.
+  // If the remaining log ends in an older term than the previous truncation removed, a stale fact
+  // could still show those entries, so the record must cover both truncations. Merging in every
+  // case would let its index only decrease and hide real losses.
   replica.recovery.removedFrom =
     earlier !== undefined && earlier.term > kept.term
       ? {
@@ -96,7 +100,7 @@ export function noteRemoval(replica: Replica, turn: Turn, fromIndex: LogIndex): 
   turn.effects.push({ type: 'remember', what: { removedFrom: replica.recovery.removedFrom } });
 }
 
-/** With this many logs lost, no leader can be elected that knows what was committed. */
+/** Reports once if so many voters have lost log entries that the rest cannot form a quorum. */
 export function considerHopelessness(replica: Replica, turn: Turn): void {
   const { config, facts, identity } = replica;
   const isLost = (id: NodeId): boolean =>
@@ -110,10 +114,12 @@ export function considerHopelessness(replica: Replica, turn: Turn): void {
   replica.recovery.isHopelessTold = isHopeless;
 }
 
-/** The commit position is written down this often, in election timeouts, when it has moved. */
+/** The minimum interval between saves of the commit position, in election timeouts. */
 const commitNoteTimeouts = 10;
 
-/** What is known to be committed and is durable here, if it was not written down yet. */
+/**
+ * Returns the commit position if its entry is durable here and the position has not been saved yet.
+ */
 export function unnotedCommit({
   commit,
   durableIndex,
@@ -124,8 +130,8 @@ export function unnotedCommit({
 }
 
 /**
- * Now and then (and when the host stops): after a restart, too, this is known to be committed, and
- * never removed.
+ * Periodically saves the commit position, so that committed entries are protected from truncation
+ * after a restart too. The host also saves it on shutdown.
  */
 export function noteCommit(replica: Replica, turn: Turn): void {
   const { electionTimeoutMs } = replica.timings;

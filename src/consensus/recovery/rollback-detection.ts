@@ -5,25 +5,26 @@ import type { Turn } from '../state/step-context.ts';
 import type { Effect, Fact } from '../state/types.ts';
 
 /*
- * A data directory that was put back from an older copy has forgotten votes: it could vote twice in
- * one term. Others tell a server what they know of it, and so it finds out.
+ * Detects a data directory that was rolled back to an older copy. Such a server has lost votes and
+ * could vote twice in one term. It finds out when peers send it their copy of its own fact.
  */
 
-/** Does a fact of ours, as others know it, say more than our directory knows? */
+/** Whether a peer's copy of our fact is more recent than our data directory. */
 export function isBeyondUs(replica: Replica, fact: Fact): boolean {
   const { identity, term, vote } = replica;
   const { sequence } = replica.ownFact;
   const { incarnation } = identity;
   if (isNewer(fact, { incarnation, sequence }) || isTwin(fact.incarnation, incarnation))
     return true;
-  // Boots of the copy may have come as far, where nobody could tell it. But term and vote are
-  // durable before they are told, and no later boot has less of them.
+  // Restarts in isolation may have caught the incarnation up. But term and vote are persisted
+  // before they are sent, so only a rollback can lose them.
   return fact.term > term || (fact.term === term && fact.vote !== undefined && fact.vote !== vote);
 }
 
 /**
- * Not an assertion: the program is right, the disk is old. It is kept, since each start counts a
- * boot: after one or two more the copy would have caught up with what the others know of it.
+ * Persists that the directory was rolled back. Each start increments the incarnation, so after a
+ * few restarts the rollback would no longer be detectable. This is not an assertion, because it is
+ * not a bug.
  */
 export function noteOutdated(replica: Replica, turn: Turn): void {
   replica.isOutdated = true;
@@ -33,7 +34,5 @@ export function noteOutdated(replica: Replica, turn: Turn): void {
 export const haltOutdated = ({ identity: { id } }: Replica): Effect => ({
   type: 'halt',
   reason:
-    `the cluster knows a later boot of ${id} than its data directory does: the directory was put ` +
-    'back from an older copy, and has forgotten votes and entries; give it up ' +
-    `(member replace ${id}) and start the server with an empty one`,
+    `the cluster knows a later boot of ${id} than its data directory does: the directory ` + 'was restored from an older copy and has lost votes and entries. Replace the member ' + `(member replace ${id}) and start the server with an empty directory`,
 });

@@ -9,13 +9,13 @@ import type { Entry, Event, LogIndex, NodeId, WallMs } from '../state/types.ts';
 type Persisted = Extract<Event, { type: 'persisted' }>;
 type Content = Pick<Entry, 'kind' | 'payload'>;
 
-/** Appends entries to the log and to the disk's queue. They are served to pullers at once. */
+/** Appends entries to the log and queues them for the disk. Pullers can read them immediately. */
 export function append(replica: Replica, turn: Turn, received: readonly Entry[]): void {
   const entries = withOwnBytes(received);
   const lastTerm = entries.at(-1)?.term;
   if (lastTerm === undefined) return;
-  // Rule 3: else we could lead an older term than that of an entry we hold, and append behind it.
-  assert(lastTerm <= replica.term, 'an entry is appended only in its term or a later one');
+  // Rule 3: otherwise we could lead an older term and append its entries after newer ones.
+  assert(lastTerm <= replica.term, 'an appended entry must not have a term above the current term');
 
   const { log } = replica;
   appendToLog(log, entries, replica.limits.tailMaxBytes);
@@ -23,7 +23,7 @@ export function append(replica: Replica, turn: Turn, received: readonly Entry[])
   turn.effects.push({ type: 'append', entries, logGeneration: log.generation });
 }
 
-/** The leader's way to append: new entries of its own term. */
+/** Creates entries in the leader's term and appends them. */
 export function appendOwn(
   replica: Replica,
   turn: Turn,
@@ -31,7 +31,7 @@ export function appendOwn(
   stamp: WallMs,
 ): void {
   const { leadership, log, term } = replica;
-  assert(replica.role === 'leader' && leadership !== undefined, 'only a leader makes entries');
+  assert(replica.role === 'leader' && leadership !== undefined, 'only a leader creates entries');
   // Not `{ ...content, index }`: V8 would give every entry of the log a hidden class of its own.
   const entries = contents.map(({ kind, payload }, place) => ({
     index: (log.lastIndex + 1 + place) as LogIndex,
@@ -47,11 +47,11 @@ export function appendOwn(
   leadership.uncommittedBytes += bytes;
 }
 
-/** Removes an uncommitted end of the log that a newer log does not have. */
+/** Truncates an uncommitted log suffix that conflicts with the sync source's log. */
 export function truncate(replica: Replica, turn: Turn, fromIndex: LogIndex, source: NodeId): void {
   const { log } = replica;
   assert(replica.role !== 'leader', 'a leader never truncates its log');
-  assert(fromIndex > replica.commit.index, 'a committed entry is never removed');
+  assert(fromIndex > replica.commit.index, 'a committed entry must not be truncated');
 
   noteRemoval(replica, turn, fromIndex);
   truncateLog(log, fromIndex);
@@ -66,12 +66,12 @@ export function truncate(replica: Replica, turn: Turn, fromIndex: LogIndex, sour
   dropPullers(replica, turn, fromIndex);
 }
 
-/** Ends the streams on which entries from `fromIndex` on were sent. */
+/** Closes every pull stream that has been sent entries at or after `fromIndex`. */
 export function dropPullers(replica: Replica, turn: Turn, fromIndex: number): void {
   const { log } = replica;
   for (const puller of replica.pullers.values()) {
     if (puller.sent.index < fromIndex) continue;
-    // It has entries from us that we no longer hold: it must find the common point anew.
+    // The puller has entries that we no longer hold, so it must find the common entry again.
     replica.pullers.delete(puller.id);
     turn.outbox.push({
       to: puller.id,
@@ -89,14 +89,14 @@ export function dropPullers(replica: Replica, turn: Turn, fromIndex: number): vo
 }
 
 /**
- * The disk holds the log up to here. Completions of an older generation say nothing (rule 7): entry
- * 7 is written, removed, and another entry 7 appended; the first one's completion would make the
- * second one durable that is not on the disk yet, and a power cut would take what was acknowledged.
+ * Advances the durable index after a disk write. Ignores writes from an older log generation (rule
+ * 7): if entry 7 is written, truncated and replaced, the first write's completion would mark the
+ * replacement durable too early, and a power failure could lose an acknowledged entry.
  */
 export function onPersisted(replica: Replica, event: Persisted): void {
   if (event.logGeneration !== replica.log.generation) return;
   if (event.index <= replica.durableIndex) return;
-  assert(event.index <= replica.log.lastIndex, 'only what was appended can be durable');
+  assert(event.index <= replica.log.lastIndex, 'the durable index must not exceed the last index');
   replica.durableIndex = event.index;
   replica.disk.unpersisted = replica.disk.unpersisted.filter(
     ({ lastIndex }) => lastIndex > event.index,

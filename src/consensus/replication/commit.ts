@@ -7,11 +7,11 @@ import { type Turn, tell } from '../state/step-context.ts';
 import type { LogIndex, Member, Position } from '../state/types.ts';
 
 /**
- * The index up to which a voter provably holds our log on its disk; 0 when it proves nothing.
+ * Returns the index up to which a voter durably holds our log (Raft's matchIndex), or 0 if unknown.
  *
- * Both terms must be ours (rule 9; Raft, figure 8). `fact.term`: a voter that moved on may have
- * elected a leader without the entry. `durable.term`: only we write entries of this term, so a
- * voter that holds one of them holds our whole log up to it.
+ * Both terms must equal ours (rule 9; Raft, figure 8). A voter with a later `fact.term` may have
+ * elected a leader without the entry. If `durable.term` is ours, the voter holds our entire log up
+ * to that entry, because only we write entries of this term.
  */
 export function provenIndex(replica: Replica, voter: Member): number {
   if (voter.id === replica.identity.id) {
@@ -22,22 +22,22 @@ export function provenIndex(replica: Replica, voter: Member): number {
   if (fact === undefined || fact.directoryId !== voter.directoryId) return 0;
   const isOurs = fact.term === replica.term && fact.durable.term === replica.term;
   const { index } = fact.durable;
-  // Nobody holds more of our term than we do: such a claim is no evidence.
+  // Ignore an acknowledgement beyond the end of our log.
   return isOurs && index <= replica.log.lastIndex ? index : 0;
 }
 
 /** Commits the highest entry of our term that a quorum of voters holds durably, if it is new. */
 export function advanceCommit(replica: Replica, turn: Turn): void {
-  assert(replica.role === 'leader', 'only a leader decides what is committed');
+  assert(replica.role === 'leader', 'only a leader advances the commit index by quorum');
   if (replica.commit.index === replica.log.lastIndex) return;
   const index = reachedByQuorum(replica.config, voter => provenIndex(replica, voter));
   if (index <= replica.commit.index) return;
-  // A leader before us may still answer reads alone: until then, nothing new may be true.
+  // Commit nothing while a previous leader may still be serving lease reads.
   if (replica.leases.deferCommitUntil !== undefined) return;
 
   assert(
     termAt(replica.log, index) === replica.term,
-    'entries of older terms are committed only by one of ours above them',
+    'a leader commits by quorum only entries of its own term',
   );
   setCommit(replica, turn, positionAt(replica.log, index));
   releaseUncommitted(replica);
@@ -56,12 +56,11 @@ function releaseUncommitted(replica: Replica): void {
 }
 
 /**
- * Adopts a commit position that somebody told us (rule 10).
+ * Adopts a commit position received from a peer (rule 10).
  *
- * It is the pair that counts: the entry at its index may be another one in our log. We may follow
- * it when we hold that very entry, or when our last entry is of the same term: then one leader
- * wrote both, and our whole log lies before it. (By the index alone, a server with an entry 5 of
- * term 1 that hears of the commit of entry 5 of term 2 would apply its own.)
+ * This is safe if we hold that exact entry, or if our log is shorter and ends in the same term,
+ * which makes it a prefix of that leader's log. The index alone is not enough: a server with entry
+ * 5 of term 1 would apply it on learning that entry 5 of term 2 is committed.
  */
 export function adoptCommit(replica: Replica, turn: Turn, told: Position): void {
   if (told.index <= replica.commit.index) return;
@@ -78,7 +77,7 @@ export function adoptCommit(replica: Replica, turn: Turn, told: Position): void 
   rememberCommit(replica, told);
 }
 
-/** Our log cannot use it yet; entries that would make it usable may be on their way. */
+/** Keeps a commit position for later, when the matching entries have arrived. */
 function rememberCommit(replica: Replica, told: Position): void {
   if (comparePositions(told, replica.pendingCommit) > 0) replica.pendingCommit = told;
 }
@@ -89,7 +88,7 @@ function setCommit(replica: Replica, turn: Turn, position: Position): void {
   tell(turn, { type: 'committed', position, isLeader: replica.role === 'leader' });
 }
 
-/** Hands what is committed and durable here to the state machine. */
+/** Asks the host to apply the entries that are both committed and locally durable. */
 export function advanceApply(replica: Replica, turn: Turn): void {
   const upTo = Math.min(replica.commit.index, replica.durableIndex) as LogIndex;
   if (upTo <= replica.applyIndex) return;

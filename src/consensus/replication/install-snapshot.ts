@@ -11,22 +11,22 @@ import { dropPullers } from './append.ts';
 import { denySource, dropSource } from './sync-source.ts';
 
 /*
- * Logs do not grow for ever: what a snapshot of the state holds is cut off their beginning. Whoever
- * needs what was cut off takes the snapshot (Raft §7), from the source that told it so, on a stream
- * of the host's own; the protocol only knows that it is on its way.
+ * Log compaction and snapshot installation (Raft §7). A follower that needs compacted entries
+ * fetches a snapshot from its sync source. The host runs the transfer on a separate stream; the
+ * core only tracks that one is in progress.
  */
 
 type Fetched = Extract<Event, { type: 'snapshotFetched' }>;
 
-/** The host has cut the log: nothing up to and including `base` can be read any more. */
+/** Records that the host has compacted the log up to and including `baseIndex`. */
 export function onCompacted(replica: Replica, baseIndex: LogIndex): void {
   const { log } = replica;
   if (baseIndex <= log.base.index) return;
-  assert(baseIndex <= replica.appliedIndex, 'only what a snapshot holds is cut off the log');
+  assert(baseIndex <= replica.appliedIndex, 'only applied entries may be compacted');
   compactLog(log, positionAt(log, baseIndex));
 }
 
-/** The source has cut off what we need next. */
+/** Starts fetching a snapshot because the source has compacted the entries we need. */
 export function startFetch(replica: Replica, turn: Turn, source: NodeId): void {
   dropSource(replica, turn, 'logCut');
   replica.pulling.fetchingFrom = source;
@@ -34,7 +34,10 @@ export function startFetch(replica: Replica, turn: Turn, source: NodeId): void {
   tell(turn, { type: 'snapshotWanted', source });
 }
 
-/** It is durable here; or it did not come, and another source is looked for. */
+/**
+ * Installs a fetched snapshot, which is already durable. After a failed fetch, avoids that source
+ * for a while.
+ */
 export function onSnapshotFetched(replica: Replica, turn: Turn, { position }: Fetched): void {
   const source = replica.pulling.fetchingFrom;
   replica.pulling.fetchingFrom = undefined;
@@ -42,19 +45,21 @@ export function onSnapshotFetched(replica: Replica, turn: Turn, { position }: Fe
     if (source !== undefined) denySource(replica, turn, source);
     return;
   }
-  // Meanwhile the log may have come this far by itself.
+  // The log may have caught up during the transfer.
   if (position.index <= replica.commit.index || replica.role === 'leader') return;
-  // Its source is in that term or in a later one, and has told us so.
+  // Sanity check: we have already adopted the source's term, which is at least the snapshot's.
   if (position.term > replica.term + leapMax || position.index > countMax) return;
   install(replica, turn, position);
 }
 
-/** A snapshot is of committed entries only: what differs from it was never committed. */
+/**
+ * Installs a snapshot. It covers only committed entries, so conflicting entries can be discarded.
+ */
 function install(replica: Replica, turn: Turn, position: Position): void {
   const { log } = replica;
-  // Rule 3: it holds entries of that term.
+  // Rule 3: the snapshot contains entries of that term.
   observeTerm(replica, turn, position.term);
-  // What our candidacy says of our log is no longer true.
+  // End any campaign, because the log position that it advertised is about to change.
   const isCandidacy = replica.role === 'candidate' || replica.role === 'preCandidate';
   if (isCandidacy) becomeFollower(replica, turn, 'anotherLeader');
   if (replica.pulling.stream !== undefined) dropSource(replica, turn, 'logCut');

@@ -7,7 +7,10 @@ import { stampOf } from './timestamps.ts';
 
 type Propose = Extract<Event, { type: 'propose' }>;
 
-/** Gives proposals their places in the log. Their acknowledgement comes with the commit. */
+/**
+ * Appends proposals and responds with their log positions. Clients are acknowledged later, on
+ * commit.
+ */
 export function onPropose(replica: Replica, turn: Turn, { proposals, wallMs }: Propose): void {
   const reason = refusalOf(replica, proposals);
   if (reason !== undefined) {
@@ -24,7 +27,10 @@ export function onPropose(replica: Replica, turn: Turn, { proposals, wallMs }: P
   });
 }
 
-/** One oversized proposal is let in when nothing else waits: the limit bounds memory, not size. */
+/**
+ * Returns why the proposals must be refused, if at all. The backpressure limit bounds the backlog,
+ * not the entry size, so an oversized proposal is accepted when the backlog is empty.
+ */
 function refusalOf(replica: Replica, proposals: readonly Proposal[]): RefusalReason | undefined {
   const { leadership, limits } = replica;
   if (leadership === undefined) return 'notLeader';

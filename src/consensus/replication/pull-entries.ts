@@ -26,10 +26,10 @@ import { startFetch } from './install-snapshot.ts';
 import { noteBatch } from './pull-timeout.ts';
 import { dropSource } from './sync-source.ts';
 
-/** Streams of different boots never share an id, so that no answer to an older one is taken. */
+/** Gives each boot its own range of pull IDs, so that replies to an earlier boot are ignored. */
 const pullIdsPerIncarnation = 2 ** 22;
 
-/** Opens a stream after `prev`; an older one of ours is over with it. */
+/** Opens a pull stream that starts after `prev`, replacing the current stream. */
 export function openPull(replica: Replica, turn: Turn, source: NodeId, prev: Position): void {
   const isSameSource = replica.pulling.stream?.source === source;
   replica.pulling.streamCount += 1;
@@ -66,7 +66,10 @@ function request(replica: Replica, turn: Turn, pull: Pull): void {
   send(turn, pull.source, body);
 }
 
-/** Repeats the request now and then: the grant, or the whole stream, may be lost at the source. */
+/**
+ * Resends the pull request periodically, in case the source missed a window update or lost the
+ * stream.
+ */
 export function keepPullAlive(replica: Replica, turn: Turn): void {
   const { timings } = replica;
   const pull = replica.pulling.stream;
@@ -82,17 +85,18 @@ export function keepPullAlive(replica: Replica, turn: Turn): void {
   if (isUngranted || isQuiet || isUnanswered) request(replica, turn, pull);
 }
 
-/** The stream that a message from a source answers, if we still wait for it. */
+/** Returns the current pull stream if the reply belongs to it. */
 function pullAnsweredBy(replica: Replica, from: NodeId, pullId: number): Pull | undefined {
   const pull = replica.pulling.stream;
   return pull !== undefined && pull.source === from && pull.pullId === pullId ? pull : undefined;
 }
 
-/** PullEntries, the syncing side: entries from our source. */
+/** Handles a batch of entries from the sync source. */
 export function onPullBatch(replica: Replica, turn: Turn, from: NodeId, batch: PullBatch): void {
   const peer = replica.peers.get(from);
   if (peer !== undefined) noteBatch(peer, batch, turn.now);
-  // What an older stream has left on a slow line comes first; the source lives.
+  // A batch of an older stream still shows that the source is alive. On a slow link those arrive
+  // first.
   const { stream } = replica.pulling;
   if (stream?.source === from) stream.heardAt = turn.now;
   const pull = pullAnsweredBy(replica, from, batch.pullId);
@@ -105,7 +109,7 @@ export function onPullBatch(replica: Replica, turn: Turn, from: NodeId, batch: P
     dropSource(replica, turn, 'sourceBehind');
     return;
   }
-  // Rule 4: behind another entry than at the source, what comes next would prove nothing (I2).
+  // Rule 4: appending after a different entry than the source has would break log matching (I2).
   if (!holds(replica.log, batch.prev)) {
     pull.hasGap = true;
     closeGap(replica, turn, pull);
@@ -117,8 +121,8 @@ export function onPullBatch(replica: Replica, turn: Turn, from: NodeId, batch: P
 }
 
 /**
- * A batch was lost, and what comes after it is of no use: begin anew from our end. Not more often
- * than once per heartbeat, or each stream would fill the way of the next one.
+ * Reopens the stream from our last entry after a lost batch. Does so at most once per heartbeat
+ * interval, or batches of abandoned streams would congest the link.
  */
 function closeGap(replica: Replica, turn: Turn, pull: Pull): void {
   if (turn.now - pull.beganAt < replica.timings.heartbeatIntervalMs) return;
@@ -138,10 +142,12 @@ function takeEntries(replica: Replica, turn: Turn, pull: Pull, batch: PullBatch)
 }
 
 /**
- * Removes what conflicts with the source's log, if the source may say so (rule 5): only a log with
- * a later last term holds everything that was committed in ours, and what we know to be committed
- * is never touched. (If the longer log could say so, a server that was away with eight entries of
- * term 1 would have us remove the third one, which term 2 has committed in its place.)
+ * Truncates entries that conflict with the source's log, and returns whether the batch can be
+ * appended.
+ *
+ * Rule 5: only a source with a later last term is sure to hold all of our committed entries, and
+ * entries known to be committed are never truncated. Length is not enough: a stale server with
+ * eight entries of term 1 would make us remove an entry 3 that was committed in term 2.
  */
 function makeRoom(replica: Replica, turn: Turn, firstNew: Entry, sourceLast: Position): boolean {
   const { log } = replica;
@@ -160,17 +166,14 @@ function makeRoom(replica: Replica, turn: Turn, firstNew: Entry, sourceLast: Pos
 }
 
 /**
- * A log with a later last term holds everything that was committed in ours. This one does not: one
- * of the two has lost or altered data, and whoever went on could make the other one follow.
+ * Halts because a log with a later last term conflicts with one of our committed entries. One of
+ * the two servers has lost or corrupted data, and continuing could spread the damage.
  */
 function haltOverLoss(turn: Turn, source: NodeId, index: number): void {
   turn.effects.push({
     type: 'halt',
     reason:
-      `the log of ${source} has another entry ${index} than this server, which knows its own to ` +
-      'be committed: one of the two disks has lost or altered data. Nothing was removed here. ' +
-      'Keep this directory, compare it with the others (gossip-raft export), and make a new ' +
-      'cluster out of the best one (gossip-raft recover)',
+      `the log of ${source} conflicts with committed entry ${index} on this server: one of ` + 'the two disks has lost or altered data. Nothing was removed here. Keep this ' + 'directory, compare it with the others (gossip-raft export), and create a new ' + 'cluster from the best one (gossip-raft recover)',
   });
 }
 
@@ -191,9 +194,9 @@ function appendPulled(replica: Replica, turn: Turn, entries: readonly Entry[]): 
 }
 
 /**
- * A negative answer. It counts only for the log that asked (rule 6). Ours may have been truncated
- * and filled again since: a late answer would speak of entries that are no longer there, and could
- * stop this server over a loss that is none.
+ * Handles a refused pull. A refusal applies only to the log state that sent the request (rule 6).
+ * If our log has since been truncated and refilled, a late refusal refers to entries that are gone
+ * and could halt this server by mistake.
  */
 export function onPullRefused(
   replica: Replica,
@@ -220,7 +223,9 @@ export function onPullRefused(
   }
 }
 
-/** Looks for the newest common entry, a term at a time (Raft §5.3). Nothing is removed here. */
+/**
+ * Searches backward for the last common entry, one term at a time (Raft §5.3). Truncates nothing.
+ */
 function onDiverged(replica: Replica, turn: Turn, pull: Pull, refused: PullRefused): void {
   const { log, commit } = replica;
   const last = lastPosition(log);
@@ -232,14 +237,14 @@ function onDiverged(replica: Replica, turn: Turn, pull: Pull, refused: PullRefus
     openPull(replica, turn, pull.source, last);
     return;
   }
-  // Otherwise it is the source that lies behind, or on an older branch.
+  // A source without a later last term is itself behind or on an older branch.
   const isNewerLog = refused.sourceLast.term > last.term;
   if (!isNewerLog || refused.prev.index <= commit.index) {
     if (isNewerLog) haltOverLoss(turn, pull.source, refused.prev.index);
     dropSource(replica, turn, 'sourceBehind');
     return;
   }
-  // A step toward the common point: the source does not stall, however many round trips it takes.
+  // Backtracking counts as progress, however many round trips it takes.
   pull.stalledAt = undefined;
   const common = newestWithin(log, refused.hint);
   const nextIndex = Math.max(commit.index, Math.min(common.index, refused.prev.index - 1));

@@ -3,34 +3,37 @@ import type { Peer } from '../state/replica-state.ts';
 import type { MonotonicMs, NodeId, PullBatch } from '../state/types.ts';
 
 /*
- * How long a source may let us wait for entries that are there. Over a slow line one of megabytes
- * takes seconds, and an old one has to be read from a disk: who left each source after a heartbeat
- * would go round among them, and never get any. So what a source has needed lately counts twice, as
- * TCP counts what an answer has needed (RFC 6298), also when it came after we had left.
+ * Adaptive timeout for a sync source. A large entry can take seconds on a slow link, and old
+ * entries must be read from disk. A follower that switched sources after one heartbeat would never
+ * receive them. The timeout is therefore twice the source's recent latency, similar to TCP's (RFC
+ * 6298). Batches that arrive after the follower has switched count as samples too.
  */
 
-/** So long it is remembered; and no source is waited for longer. */
+/** How long a latency sample stays valid. Also caps the adaptive timeout. */
 const memoryMs = 10_000;
 
-/** Somebody has more than we: from now on the source owes us entries, unless it does already. */
+/**
+ * Starts timing the source, unless already started. Call it when a peer is known to be ahead of us.
+ */
 export function expectEntries(replica: Replica, source: NodeId, now: MonotonicMs): void {
   const pace = replica.peers.get(source)?.pace;
   if (pace === undefined) return;
   if (pace.owedSince === undefined || now - pace.owedSince > memoryMs) pace.owedSince = now;
 }
 
-/** A batch has come, perhaps on a stream that we have left. */
+/** Records the latency of a batch, even if its stream has been abandoned. */
 export function noteBatch({ pace }: Peer, { entries }: PullBatch, now: MonotonicMs): void {
   if (entries.length === 0 || pace.owedSince === undefined) return;
   const neededMs = now - pace.owedSince;
   pace.owedSince = undefined;
-  // What is about as long keeps the memory fresh: else it would end between two of them.
+  // Ignore much faster samples. Similar ones renew the estimate, so that it does not expire between
+  // two slow batches.
   if (neededMs < pace.neededMs / 2 && now - pace.neededAt < memoryMs) return;
   pace.neededMs = neededMs;
   pace.neededAt = now;
 }
 
-/** For how long it may send nothing, if it is there at all. */
+/** Returns how long to wait for entries from the source; `atLeastMs` if its link is down. */
 export function patienceMs(
   { peers, timings }: Replica,
   source: NodeId,

@@ -16,10 +16,10 @@ import type {
 
 type EntriesRead = Extract<Event, { type: 'entriesRead' }>;
 
-/** A puller that has not been heard of for this many election timeouts is forgotten. */
+/** Election timeouts of silence after which a puller is dropped. */
 const pullerTimeouts = 4;
 
-/** PullEntries, the source's side: opens a stream, or notes how far the puller has come. */
+/** Handles PullEntries on the sync source: opens a stream or updates its flow-control window. */
 export function onPullEntries(
   replica: Replica,
   turn: Turn,
@@ -46,9 +46,9 @@ export function onPullEntries(
 }
 
 /**
- * Does the puller hold entries that are still on their way to us? Followers of one leader overtake
- * each other all the time while much is written: whoever refused would hardly ever be chosen,
- * however near it is.
+ * Whether the puller is ahead only by entries that we are about to receive. Under load, followers
+ * constantly overtake each other, so refusing such pulls would rule out even the nearest follower
+ * as a source.
  */
 function isEarly({ log, leader, pulling }: Replica, from: NodeId, prev: Position): boolean {
   const { stream } = pulling;
@@ -56,7 +56,7 @@ function isEarly({ log, leader, pulling }: Replica, from: NodeId, prev: Position
   return isFollowing && prev.index > log.lastIndex && prev.term === lastPosition(log).term;
 }
 
-/** Those who came too early are served as soon as we have what they have, or refused. */
+/** Serves pullers that were ahead of us once we catch up, or refuses them at their deadline. */
 function serveEarlyPullers(replica: Replica, turn: Turn): void {
   for (const [id, { request, until }] of replica.earlyPullers) {
     if (request.prev.index > replica.log.lastIndex && turn.now < until) continue;
@@ -80,7 +80,7 @@ function openStream(replica: Replica, turn: Turn, from: NodeId, request: PullEnt
     consumedBytes: request.consumedBytes,
     windowBytes: request.windowBytes,
     sentCommitIndex: 0 as LogIndex,
-    // Nothing was sent yet: the first batch, even an empty one, tells that the logs match.
+    // Forces an immediate first batch. Even an empty one confirms that the logs match.
     sentAt: Number.NEGATIVE_INFINITY as Puller['sentAt'],
     heardAt: turn.now,
     isReading: false,
@@ -113,9 +113,9 @@ export function refuse(
 }
 
 /**
- * Sends every puller what is new, as far as its window allows. Entries are served before they are
- * durable: only acknowledgements need the disk (rule 8). So the disks of a path write at the same
- * time; and what a power cut takes from the source was counted nowhere.
+ * Sends new entries to every puller, up to its flow-control window. Entries are served before they
+ * are durable, so all disks on a path write in parallel. This is safe because only durable entries
+ * are acknowledged (rule 8).
  */
 export function servePullers(replica: Replica, turn: Turn): void {
   serveEarlyPullers(replica, turn);
@@ -143,12 +143,12 @@ function serve(replica: Replica, turn: Turn, puller: Puller): void {
     sendBatch(replica, turn, puller, entries);
   }
   const isSilent = turn.now - puller.sentAt >= replica.timings.heartbeatIntervalMs;
-  // Where entries flow, the next ones bring the news of the commit along.
+  // Batches carry the commit position, so an empty one is needed only when no entries are flowing.
   const isNewsDue = turn.now >= newsDeadline(replica, puller);
   if (isNewsDue || isSilent) sendBatch(replica, turn, puller, []);
 }
 
-/** When the puller is to hear of the newest commit, whether there are entries or not. */
+/** Returns when the puller must be sent the new commit position, even without new entries. */
 function newsDeadline({ commit, timings }: Replica, { sentCommitIndex, sentAt }: Puller): number {
   if (commit.index <= sentCommitIndex) return Number.POSITIVE_INFINITY;
   return sentAt + timings.heartbeatIntervalMs / 20;
@@ -161,7 +161,7 @@ export function nextNewsDeadline(replica: Replica): number {
   return next;
 }
 
-/** What it needs next was cut off the log under its stream. */
+/** Closes a stream whose next entries have been compacted. */
 function tellTooOld(replica: Replica, turn: Turn, { id, pullId, sent }: Puller): void {
   replica.pullers.delete(id);
   const request = { pullId, prev: sent, logGeneration: 0 };
@@ -181,7 +181,7 @@ function readFromDisk(replica: Replica, turn: Turn, puller: Puller): void {
   });
 }
 
-/** The disk has answered; the log may have changed meanwhile, then the puller is served anew. */
+/** Sends entries that were read from disk, unless the log changed during the read. */
 export function onEntriesRead(replica: Replica, turn: Turn, event: EntriesRead): void {
   const puller = replica.pullers.get(event.puller);
   if (puller === undefined || puller.pullId !== event.pullId) return;
@@ -189,7 +189,7 @@ export function onEntriesRead(replica: Replica, turn: Turn, event: EntriesRead):
   const first = event.entries[0];
   const last = event.entries.at(-1);
   if (first === undefined || last === undefined) return;
-  // Entries that are still ours at their end are ours altogether (log matching).
+  // By log matching, if the last entry is still in our log, so are the others.
   if (first.index !== puller.sent.index + 1 || !holds(replica.log, last)) return;
   sendBatch(replica, turn, puller, event.entries);
 }

@@ -9,19 +9,20 @@ import type { Fact, MonotonicMs, NodeId } from '../state/types.ts';
 import { expectEntries, patienceMs } from './pull-timeout.ts';
 
 /*
- * Which server to pull from. The choice informs liveness and cost only: whatever source is chosen,
- * log matching decides what is appended. After MongoDB's rules, with the path of the source in
- * every batch instead of guesses about cycles.
+ * Sync source selection. The choice affects only liveness and cost; log matching keeps any source
+ * safe. The rules follow MongoDB's, except that every batch carries the source's path, which makes
+ * cycle detection exact.
  */
 
 /**
- * A detour must promise to be better by this much, and not more often than that. On a busy machine
- * answers differ by many milliseconds: by less, all followers leave the leader for each other.
+ * Hysteresis for switching sources: the minimum gain and the minimum interval. Round-trip times
+ * vary by many milliseconds on a busy machine, so lower values make all followers leave the leader
+ * for each other.
  */
 const hysteresisMs = 20;
 const hysteresisFraction = 0.3;
 const changeIntervalMs = 5000;
-/** What a hop, a crowded source, and not being the leader cost in the comparison. */
+/** Weights for ranking sources, in milliseconds added to the round-trip time. */
 const hopCostMs = 2;
 const pullerCostMs = 1;
 const freePullers = 4;
@@ -35,7 +36,7 @@ export const mayPull = (replica: Replica): boolean =>
   replica.pulling.fetchingFrom === undefined &&
   isMember(replica.config, replica.identity);
 
-/** The best source there is now, if any. */
+/** Returns the eligible sync source with the lowest cost, if any. */
 export function chooseSource(replica: Replica, now: MonotonicMs): Choice | undefined {
   let best: Fact | undefined;
   for (const { fact } of replica.facts.values()) {
@@ -47,7 +48,7 @@ export function chooseSource(replica: Replica, now: MonotonicMs): Choice | undef
     : { source: best.owner, reason: reasonFor(replica, best, now) };
 }
 
-/** Its link is up, and it has not just been left. */
+/** Whether the link to the source is up and the source is not temporarily denied. */
 const isWithinReach = (replica: Replica, source: NodeId, now: MonotonicMs): boolean =>
   isLinkUp(replica, source, now) && (replica.pulling.deniedSources.get(source) ?? now) <= now;
 
@@ -57,14 +58,18 @@ function isEligible(replica: Replica, fact: Fact, now: MonotonicMs): boolean {
   if (!isWithinReach(replica, fact.owner, now)) return false;
   if (fact.owner === replica.leader) return true;
   if (isFedByUs(replica, fact)) return false;
-  // What is said of a log is old already: it is compared with ours of one or two heartbeats ago.
+  // A gossiped log position is already stale, so compare it with ours from one or two heartbeats
+  // ago.
   const [then] = replica.pulling.lastAtBeats;
   return isFed(replica, fact)
     ? comparePositions(fact.last, then) >= 0
     : comparePositions(fact.last, lastPosition(replica.log)) > 0;
 }
 
-/** Does it get its entries through us, as far as is known? (The path of every batch decides.) */
+/**
+ * Whether gossip shows that the server pulls through us. The path in each batch is the definitive
+ * check.
+ */
 function isFedByUs({ facts, identity }: Replica, fact: Fact): boolean {
   let { source } = fact;
   for (let hops = 0; source !== undefined && hops < facts.size; hops += 1) {
@@ -74,7 +79,9 @@ function isFedByUs({ facts, identity }: Replica, fact: Fact): boolean {
   return false;
 }
 
-/** Will the server get new entries? It is the leader of our term, or pulls under that leader. */
+/**
+ * Whether the server receives new entries: it is our leader, or follows it and has a sync source.
+ */
 const isFed = (replica: Replica, fact: Fact): boolean =>
   replica.leader !== undefined &&
   fact.term === replica.term &&
@@ -86,7 +93,7 @@ function costOf(replica: Replica, fact: Fact): number {
   const crowd = Math.max(0, fact.pullerCount - freePullers) * pullerCostMs;
   const depth = fact.depth * hopCostMs;
   const tooDeep = fact.depth >= replica.limits.depthMax ? tooDeepCostMs : 0;
-  // Others may still have what this one has cut off; else it has a snapshot.
+  // Prefer a source that still has the entries we need over one that would send a snapshot.
   const isCut = fact.firstIndex > replica.log.lastIndex + 1 ? tooDeepCostMs : 0;
   const bonus = fact.owner === replica.leader ? leaderBonusMs : 0;
   return roundTripMs + depth + crowd + tooDeep + isCut - bonus;
@@ -99,7 +106,7 @@ function reasonFor(replica: Replica, fact: Fact, now: MonotonicMs): SourceReason
   return isLinkUp(replica, leader, now) ? 'closer' : 'leaderUnreachable';
 }
 
-/** Ends the stream; `settle` looks for another source in the same turn. */
+/** Closes the pull stream. `findSource` picks another source in the same step. */
 export function dropSource(replica: Replica, turn: Turn, reason: SourceReason): void {
   const pull = replica.pulling.stream;
   if (pull === undefined) return;
@@ -109,7 +116,7 @@ export function dropSource(replica: Replica, turn: Turn, reason: SourceReason): 
   denySource(replica, turn, pull.source);
 }
 
-/** It is not chosen again for a while. */
+/** Excludes a source from selection for two heartbeat intervals. */
 export function denySource(
   { pulling: { deniedSources }, timings }: Replica,
   turn: Turn,
@@ -118,7 +125,7 @@ export function denySource(
   deniedSources.set(source, later(turn.now, 2 * timings.heartbeatIntervalMs));
 }
 
-/** Once per heartbeat: is the source still a good one? */
+/** Runs every heartbeat to drop the sync source if it has failed or a better one is available. */
 export function reviewSource(replica: Replica, turn: Turn): void {
   const pull = replica.pulling.stream;
   if (pull === undefined) return;
@@ -133,7 +140,8 @@ export function reviewSource(replica: Replica, turn: Turn): void {
   const better = replica.facts.get(choice.source)?.fact;
   if (better === undefined) return;
   const isLonely = !isFed(replica, fact) && isFed(replica, better);
-  // Else both followers of three may hang on one link for seconds, though each reaches the leader.
+  // Return to the leader as soon as it is reachable, so that two followers do not depend on one
+  // link.
   const isDetourOver = replica.pulling.isDetour && choice.reason === 'leader';
   if (isLonely || isDetourOver || isWorthTheChange(replica, fact, better, turn.now)) {
     dropSource(replica, turn, choice.reason === 'leader' ? 'leader' : 'closer');
@@ -141,8 +149,8 @@ export function reviewSource(replica: Replica, turn: Turn): void {
 }
 
 /**
- * Another source than the leader brings nothing for a heartbeat, although the leader has more and
- * is within reach. (It may have lost the leader itself, and goes on to say that it is there.)
+ * Drops a non-leader source that sends no entries in time while the leader is ahead and reachable.
+ * The source may have lost its own link to the leader while still sending empty batches.
  */
 export function leaveIdleSource(replica: Replica, turn: Turn): void {
   const { leader, facts, log, timings } = replica;
@@ -171,8 +179,9 @@ function isWorthTheChange(
 }
 
 /**
- * Two neighbours that both pull from afar find each other equally near: if each went over to the
- * other, nobody would bring anything. The first by name leaves the other one the time to come.
+ * Whether we should wait longer before switching to a source that is no closer to the leader. If
+ * two neighbours switched to each other at once, neither would receive entries, so the lower ID
+ * waits.
  */
 function isFirstOfEquals({ pulling, identity }: Replica, { depth, owner }: Fact): boolean {
   const ownDepth = pulling.stream?.path.length ?? 0;

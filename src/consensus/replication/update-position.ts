@@ -6,9 +6,9 @@ import { send, type Turn } from '../state/step-context.ts';
 import type { MonotonicMs, NodeId, UpdatePosition } from '../state/types.ts';
 
 /**
- * UpdatePosition: tells the leader what has become durable, here and at those who report through
- * us. The positions are facts in the envelope, stamped by their owners, so the way does not matter:
- * directly, or up the pull path when the direct link is down.
+ * Sends UpdatePosition to report new durable positions, ours and relayed ones, to the leader. They
+ * travel as facts in the envelope, so any route works: the direct link, or the sync source if that
+ * link is down.
  */
 export function reportPositions(replica: Replica, turn: Turn): void {
   if (!replica.isReportDue || replica.role === 'leader') return;
@@ -19,21 +19,21 @@ export function reportPositions(replica: Replica, turn: Turn): void {
     peer.reportedAt !== undefined && turn.now - peer.reportedAt < linkTimeoutMs(replica.timings);
   if (isWaiting) return;
   replica.isReportDue = false;
-  // Where pulls form a ring for a moment, a report would else go round for ever.
+  // Without this check, a report would circulate forever while sync sources form a cycle.
   if (!knowsNewPositions(replica, peer)) return;
-  // Over a long way one report at a time: what becomes durable meanwhile goes with the next. Near
-  // by the disk sets the pace, and an answer would only wake two servers.
+  // On a high-latency link, keep one report in flight and batch later positions into the next. On a
+  // fast link the disk limits the rate, so a reply would be wasted work.
   const isNear = peer.roundTripMs < replica.timings.heartbeatIntervalMs / 4;
   const isOneWay = peer.isReached && isNear;
   peer.reportedAt = isOneWay ? undefined : turn.now;
   send(turn, peer.id, { type: 'updatePosition', isOneWay });
 }
 
-/** Has something become durable, here or at others, that the peer was not told of? */
+/** Whether we know a durable position, of any server, that has not been sent to the peer. */
 function knowsNewPositions(replica: Replica, peer: Peer): boolean {
   const own = peer.told.get(replica.identity.id)?.durable;
   const isTold = own?.index === replica.durableIndex && own.term === termAt(replica.log, own.index);
-  // A server that has lost a part of its log has nothing to report.
+  // A recovering server does not report its own position.
   if (!isTold && !replica.recovery.isRecovering) return true;
   return [...replica.facts.values()].some(({ fact: { owner, durable } }) => {
     if (owner === peer.id || owner === replica.identity.id) return false;
@@ -49,7 +49,10 @@ function reportTarget(replica: Replica, now: MonotonicMs): NodeId | undefined {
   return isLinkUp(replica, leader, now) ? leader : pull?.source;
 }
 
-/** A report has arrived; its facts are merged already. Whoever does not lead passes them on. */
+/**
+ * Handles UpdatePosition after its facts have been merged. A non-leader forwards them to the
+ * leader.
+ */
 export function onUpdatePosition(
   replica: Replica,
   turn: Turn,

@@ -1,22 +1,24 @@
 import type { ClusterId } from '../../common/types.ts';
 import type { Config } from './facts.ts';
 
-/** How a server, a message or a client names a cluster: by its identity once that is known. */
+/** Identifies a cluster by its ID, or by its name while the ID is unknown. */
 export type ClusterReference = {
   readonly clusterId: ClusterId | undefined;
   readonly clusterName: string;
 };
 
-/** Names count only where there is no identity to compare: all clusters may have the same one. */
+/**
+ * Compares cluster IDs. Falls back to names, which need not be unique, only if an ID is missing.
+ */
 export const isSameCluster = (one: ClusterReference, two: ClusterReference): boolean =>
   one.clusterId !== undefined && two.clusterId !== undefined
     ? one.clusterId === two.clusterId
     : one.clusterName === two.clusterName;
 
 /**
- * The identity of a cluster that was founded before clusters had one. Made of what all of its
- * servers know, not at random: two leaders that both give it one, before either is heard by a
- * majority, must give it the same, or the followers of the first would be strangers to the second.
+ * Returns the cluster ID, deriving one for a configuration that has none. The derivation is
+ * deterministic: two leaders may each assign an ID before either reaches a majority, and different
+ * IDs would make their followers reject each other.
  */
 export function givenClusterId({ clusterId, members }: Config): ClusterId | undefined {
   if (clusterId !== undefined) return clusterId;

@@ -1,14 +1,14 @@
 import type { Entry } from './types.ts';
 
-/** A buffer of which at least this much is used may stay as it is. */
+/** Payloads that fill at least this fraction of their buffers are not copied. */
 const usedFractionMin = 0.8;
 
 /**
- * The entries with payloads that hold no more memory than they have bytes.
+ * Copies payloads into one exactly sized buffer if they would retain much larger ones.
  *
- * What comes from the network are views on whole messages, and on slabs that many small messages
- * share: an entry of 300 bytes that is kept for long would keep 8 KiB with it. All of one append
- * are packed together: they come together, and the oldest leave the memory together.
+ * Payloads from the network are views into entire messages or shared slabs, so a 300-byte entry can
+ * retain 8 KiB. Entries of one append can share a buffer because they are evicted at about the same
+ * time.
  */
 export function withOwnBytes(entries: readonly Entry[]): readonly Entry[] {
   if (areWellUsed(entries)) return entries;
@@ -22,7 +22,7 @@ export function withOwnBytes(entries: readonly Entry[]): readonly Entry[] {
   });
 }
 
-/** Whether all of them lie in buffers that hold little else. */
+/** Whether the payloads fill most of their underlying buffers. */
 function areWellUsed(entries: readonly Entry[]): boolean {
   let usedBytes = 0;
   let heldBytes = 0;

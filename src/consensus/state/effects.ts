@@ -5,29 +5,31 @@ import type { Message } from './messages.ts';
 import type { Remembered } from './persistent-state.ts';
 
 /**
- * What a server wants done.
+ * An action that the consensus core asks the host to perform.
  *
- * 1. The host carries the effects of a turn out in their order, and those of one turn before those
- *    of the next.
- * 2. What a message tells is durable before it leaves: messages come last, behind what was written.
- * 3. When one fails that must be durable, nothing after it is carried out: the process ends.
- * 4. A crash may come between any two; the replica is then made anew from what the disk holds.
- * 5. Every id that was asked with is answered once, unless the process ends before.
+ * 1. The host runs effects in order, within a step and across steps.
+ * 2. Messages come last in a step, so the state they reveal is already durable.
+ * 3. If a durable write fails, the process exits without running later effects.
+ * 4. A crash can happen between any two effects. The replica is then rebuilt from disk.
+ * 5. Every request ID gets exactly one response, unless the process exits first.
  */
 export type Effect =
-  /** Durable when the effect returns. A failure ends the process. */
+  /** Persists the term and vote synchronously. A failure stops the process. */
   | { readonly type: 'persistVote'; readonly term: Term; readonly vote: NodeId | undefined }
-  /** Durable when the effect returns. A failure ends the process. */
+  /** Persists the configuration synchronously. A failure stops the process. */
   | { readonly type: 'persistConfig'; readonly config: Config }
-  /** Durable when the effect returns. A failure ends the process. */
+  /** Persists the given metadata fields synchronously. A failure stops the process. */
   | { readonly type: 'remember'; readonly what: Partial<Remembered> }
-  /** Readable at once; the event `persisted` tells when it is durable. */
+  /**
+   * Appends entries. They are readable immediately; a `persisted` event follows once they are
+   * durable.
+   */
   | {
       readonly type: 'append';
       readonly entries: readonly Entry[];
       readonly logGeneration: number;
     }
-  /** Removes the entries from `fromIndex` on, before anything that is appended after it. */
+  /** Removes the entries from `fromIndex` on. Takes effect before any later append. */
   | {
       readonly type: 'truncate';
       readonly fromIndex: LogIndex;
@@ -35,7 +37,7 @@ export type Effect =
       readonly logGeneration: number;
     }
   | { readonly type: 'send'; readonly message: Message }
-  /** Wants entries that are no longer in memory, for a puller: answered by `entriesRead`. */
+  /** Reads entries from disk for a puller. The host responds with `entriesRead`. */
   | {
       readonly type: 'readEntries';
       readonly puller: NodeId;
@@ -44,36 +46,40 @@ export type Effect =
       readonly throughIndex: LogIndex;
       readonly maxBytes: number;
     }
-  /** Get the newest snapshot of the server: answered by `snapshotFetched`. */
+  /** Fetches the source's newest snapshot. The host responds with `snapshotFetched`. */
   | { readonly type: 'fetchSnapshot'; readonly source: NodeId }
-  /** All entries go, before anything that is appended after it; the next follows `base`. */
+  /**
+   * Discards all entries and restarts the log after `base`. Takes effect before any later append.
+   */
   | { readonly type: 'resetLog'; readonly base: Position; readonly logGeneration: number }
-  /** The state is that of the fetched snapshot now; `applied` tells when. */
+  /** Loads the fetched snapshot into the state machine. The host responds with `applied`. */
   | { readonly type: 'loadSnapshot'; readonly position: Position }
-  /** All entries up to here are committed and durable here: apply them. */
+  /** Applies the entries up to `upTo`, which are committed and locally durable. */
   | { readonly type: 'apply'; readonly upTo: LogIndex }
   | { readonly type: 'answered'; readonly id: number; readonly answer: RequestAnswer }
-  /** No member any more (or with another directory), and not needed: the server must stop. */
+  /** This server was removed or replaced and is no longer needed. The host must stop it. */
   | { readonly type: 'removed' }
-  /** This server leads from now on. */
+  /** This server has become the leader. */
   | { readonly type: 'elected' }
-  /** This server stopped leading: the fate of its unacknowledged proposals is open. */
+  /** This server has stepped down. The outcome of its unacknowledged proposals is unknown. */
   | { readonly type: 'deposed'; readonly leader: NodeId | undefined }
   | { readonly type: 'tell'; readonly event: ClusterEvent }
-  /** The server must stop at once, and an operator must know why. */
+  /** Stops the server immediately and shows the reason to the operator. */
   | { readonly type: 'halt'; readonly reason: string };
 
-/** What becomes of an event with an id: each of them is answered once. */
+/** The response to an event that has a request ID. Each request gets exactly one. */
 export type RequestAnswer =
-  /** To `propose`: it has this place in the log. Whether it is committed is another matter. */
+  /**
+   * Response to `propose`: the entry was appended at this position. It may still fail to commit.
+   */
   | { readonly type: 'appended'; readonly position: Position }
-  /** To `read`: it may be answered once everything up to `index` is applied. */
+  /** Response to `read`: the read can be served once the log is applied up to `index`. */
   | { readonly type: 'readable'; readonly index: LogIndex }
-  /** To `transferLeadership`: another server leads now. */
+  /** Response to `transferLeadership`: this server has stepped down in favour of the transferee. */
   | { readonly type: 'transferred' }
   /**
-   * To `changeMembers`: a majority knows of it, so no later leader can be without it; the rest of
-   * it takes its course.
+   * Response to `changeMembers`: a majority has the change, so every later leader will have it. The
+   * remaining steps run in the background.
    */
   | { readonly type: 'membersAccepted' }
   | RefusedRequest;
@@ -84,7 +90,7 @@ export type RefusedRequest =
       readonly reason: RefusalReason;
       readonly leader: NodeId | undefined;
     }
-  /** The leader cannot do it; the sentence is for whoever asked. */
+  /** The leader cannot carry out the request. `problem` is the message for the client. */
   | {
       readonly type: 'refused';
       readonly reason: 'noTransfer' | 'unsafeChange';
@@ -92,11 +98,13 @@ export type RefusedRequest =
     };
 
 export type RefusalReason =
-  /** Another server leads, or none: it has had no effect. */
+  /** This server is not the leader. The request had no effect. */
   | 'notLeader'
-  /** This server's leadership ended meanwhile: it may have had its effect or not. */
+  /** This server stepped down while the request was pending. The outcome is unknown. */
   | 'deposed'
-  /** The leadership is being transferred: nothing was appended, try again at once. */
+  /**
+   * A leadership transfer is in progress. Nothing was appended; the client can retry immediately.
+   */
   | 'transferring'
-  /** More bytes wait for their commit than the limit allows: nothing was appended. */
+  /** Backpressure: too many bytes are uncommitted. Nothing was appended. */
   | 'overloaded';

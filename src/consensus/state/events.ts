@@ -2,51 +2,56 @@ import type { LogIndex, MemberChange, NodeId, Position, WallMs } from '../../com
 import type { Entry } from './facts.ts';
 import type { Message } from './messages.ts';
 
-/** A write that waits for a place in the log. The id is the host's and local to it. */
+/** A command to append to the log. The host chooses `id` to match the response. */
 export type Proposal = { readonly id: number; readonly payload: Uint8Array };
 
-/** What a server hears: everything that can change its state, and the only way to change it. */
+/** An input to `step`. Events are the only way to change a replica's state. */
 export type Event =
   | { readonly type: 'message'; readonly message: Message }
-  /** A deadline of `nextDeadline(replica)` may have passed. */
+  /** The time returned by `nextDeadline(replica)` may have passed. */
   | { readonly type: 'tick' }
   | {
       readonly type: 'propose';
       readonly proposals: readonly Proposal[];
       readonly wallMs: WallMs;
     }
-  /** A linearizable read wants to know from which index on it may be answered. */
+  /** Requests a ReadIndex: the index to apply before serving a linearizable read. */
   | { readonly type: 'read'; readonly id: number }
-  /** Transfer the leadership to a voter, or to the best one. */
+  /** Transfers leadership to the voter `to`, or to the most up-to-date voter if it is undefined. */
   | { readonly type: 'transferLeadership'; readonly id: number; readonly to: NodeId | undefined }
   | {
       readonly type: 'changeMembers';
       readonly id: number;
       readonly changes: readonly MemberChange[];
     }
-  /** The clock cannot be trusted since the lease began: the machine slept, or its time jumped. */
+  /** The machine was suspended or its clock jumped, so running time measurements are unreliable. */
   | { readonly type: 'clockJumped' }
-  /** All entries up to `index` of that generation of the log are on the disk. */
+  /** All entries up to `index` in the given log generation are durable. */
   | { readonly type: 'persisted'; readonly logGeneration: number; readonly index: LogIndex }
-  /** `commandLevel`: up to there commands are in use, as the log says. */
+  /**
+   * The log is applied up to `index`. `commandLevel` is the cluster's feature level at that index.
+   */
   | { readonly type: 'applied'; readonly index: LogIndex; readonly commandLevel: number }
-  /** The answer to the effect `readEntries`; empty when the log has changed meanwhile. */
+  /** The result of `readEntries`. Empty if the log changed during the read. */
   | {
       readonly type: 'entriesRead';
       readonly puller: NodeId;
       readonly pullId: number;
       readonly entries: readonly Entry[];
     }
-  /** The disk has let go of everything up to and including `baseIndex`. */
+  /** The log on disk was compacted up to and including `baseIndex`. */
   | { readonly type: 'compacted'; readonly baseIndex: LogIndex }
-  /** The answer to `fetchSnapshot`: it is durable here, or (undefined) could not be had. */
+  /**
+   * The result of `fetchSnapshot`: the position of the now durable snapshot, or undefined on
+   * failure.
+   */
   | { readonly type: 'snapshotFetched'; readonly position: Position | undefined }
-  /** What the host has to say to others from now on; it travels in our fact. */
+  /** Sets the opaque data that the host gossips to other hosts in our fact. */
   | { readonly type: 'note'; readonly note: string | undefined }
-  /** A connection to the peer was made anew: what was sent before may be lost. */
+  /** A connection to the peer was established. Earlier messages may have been lost. */
   | { readonly type: 'connected'; readonly peer: NodeId }
   /**
-   * The connection to the peer is gone, and its machine refuses a new one. Never of a peer that is
-   * only slow or cut off.
+   * The connection to the peer closed and a new one was refused. Never raised for a peer that is
+   * only slow or partitioned.
    */
   | { readonly type: 'connectionRefused'; readonly peer: NodeId };

@@ -10,93 +10,93 @@ import type {
   WallMs,
 } from '../../common/types.ts';
 
-/* What servers know and tell: entries, configurations, and what each says of itself. */
+/* Data that servers exchange: log entries, configurations and gossip facts. */
 
 /** One record of the replicated log. */
 export type Entry = {
   readonly index: LogIndex;
   readonly term: Term;
-  /** By the clock of the term's leader; 0 in a `noop`. Of two leaders they do not compare. */
+  /** The leader's timestamp in Unix milliseconds; 0 in a `noop`. Not comparable across terms. */
   readonly wallMs: WallMs;
-  /** A `noop` opens the term of a new leader and carries nothing. */
+  /** A `noop` is a new leader's first entry and has no payload. */
   readonly kind: 'noop' | 'command';
-  /** Opaque to the protocol: encoded once at the door, never parsed on the way. */
+  /** The encoded command. The consensus core never parses it. */
   readonly payload: Uint8Array;
 };
 
-/** Order of configurations: the term of the leader that made it, then its version. */
+/** Orders configurations: by the term of the leader that created them, then by version. */
 export type ConfigId = { readonly term: Term; readonly version: number };
 export type Member = {
   readonly id: NodeId;
-  /** Where it is to be reached, `host:port`. For hosts: the protocol only passes it on. */
+  /** The member's `host:port`. Used by the transport; the consensus core only distributes it. */
   readonly address: string;
-  /** The address was changed: what older configuration files say of it is wrong. */
+  /** Whether the address was changed at runtime, so that configuration files may be out of date. */
   readonly hasMoved: boolean;
-  /** Undefined while a server that was added has not shown up yet. */
+  /** The ID of the member's data directory. Undefined until an added server first appears. */
   readonly directoryId: DirectoryId | undefined;
-  /** Counts in every quorum. Else it only pulls, until it has caught up. */
+  /** Whether the member counts toward quorums. A non-voter is a learner that is catching up. */
   readonly isVoter: boolean;
-  /** It is to go, once the others can do without it. */
+  /** Whether the member will be removed as soon as that is safe. */
   readonly isLeaving: boolean;
 };
-/** Who belongs to a cluster, and which cluster that is. */
+/** A cluster's membership configuration. */
 export type Config = {
-  /** Undefined on disks from before 0.2, until the next leader gives the cluster one. */
+  /** Undefined in data written before version 0.2, until the next leader assigns an ID. */
   readonly clusterId: ClusterId | undefined;
   readonly id: ConfigId;
   readonly members: readonly Member[];
 };
 
 export type Role =
-  /** Has never been part of a cluster; waits until all listed servers are there, or to be added. */
+  /** Not in a cluster yet. The server waits for bootstrap or to be added. */
   | 'fresh'
   | 'follower'
-  /** Asks whether it would be elected; nothing durable has changed yet. */
+  /** Running a pre-vote. The server has not incremented its term yet. */
   | 'preCandidate'
   | 'candidate'
   | 'leader';
 
-/** A leader's heartbeat number within its term. Only its leader makes it grow. */
+/** A leader's heartbeat number within its term. Only that leader increments it. */
 export type Round = { readonly term: Term; readonly round: number };
 
 /**
- * What one server says about itself: the only evidence that the protocol counts.
+ * A server's gossiped statement of its own state. Votes and acknowledgements are counted only from
+ * facts.
  *
- * 1. It is written by its owner, relayed by anyone, edited by nobody (rule 1).
- * 2. What it says of its owner's disk (term, vote, durable) was there before the fact left.
- * 3. Facts of one owner are totally ordered by incarnation and sequence; two that are stamped alike
- *    are the same.
- * 4. It may be old, and what it says of the log may have been taken back since. Never taken back
- *    are the term and the vote in a term, nor, within one boot, the commit position.
+ * 1. Only the owner writes a fact. Any server may relay it, unchanged (rule 1).
+ * 2. `term`, `vote` and `durable` are on the owner's disk before the fact is sent.
+ * 3. Incarnation and sequence uniquely identify and totally order one owner's facts.
+ * 4. A fact may be stale, and the log it describes may have been truncated since. The term, the
+ * vote within a term and, within one boot, the commit position never go back.
  */
 export type Fact = {
   readonly owner: NodeId;
   readonly directoryId: DirectoryId;
-  /** Counts the boots of the owner; durable before the first fact of that boot is sent. */
+  /** Increases each time the owner starts. Persisted before the first fact of that boot is sent. */
   readonly incarnation: number;
-  /** Counts the facts of one incarnation. */
+  /** The number of this fact within its incarnation. */
   readonly sequence: number;
 
-  /** The owner's current term when it wrote this; durable before it was sent. */
+  /** The owner's current term. Persisted before the fact is sent. */
   readonly term: Term;
   readonly role: Role;
   readonly leader: NodeId | undefined;
-  /** The candidate that has the owner's vote in `term`; durable before it was sent. */
+  /** The candidate that the owner voted for in `term`. Persisted before the fact is sent. */
   readonly vote: NodeId | undefined;
-  /** The pre-candidate that the owner would vote for in `term + 1`. Binds nobody. */
+  /** The owner's pre-vote: the server it would vote for in `term + 1`. Not binding. */
   readonly support: NodeId | undefined;
 
-  /** The newest leader round that the owner has seen (a leader: its own). */
+  /** The newest leader round that the owner has seen or, as the leader, started. */
   readonly seen: Round;
-  /** How long before this fact the round was started, summed over the clocks that it passed. */
+  /** The age of the round `seen` when this fact was written, summed over all relays. */
   readonly seenAgeMs: number;
   /**
-   * For how long `seen` lets its leader answer reads alone, by that leader's own settings. It
-   * travels with the round: whoever has seen the one owes the other.
+   * The lease duration configured on the leader of the round `seen`. Every server that sees the
+   * round must honour it.
    */
   readonly seenLeaseMs: number;
 
-  /** The last entry that survives a power cut at the owner. */
+  /** The last entry that the owner has synced to disk. */
   readonly durable: Position;
   readonly last: Position;
   readonly commit: Position;
@@ -104,48 +104,56 @@ export type Fact = {
   readonly firstIndex: LogIndex;
   readonly logGeneration: number;
 
-  /** The highest level of commands that the owner understands in log entries. */
+  /** The highest feature level that the owner supports. */
   readonly commandLevel: number;
   /** The largest memory quota that the owner accepts; 0 if unknown. */
   readonly memoryBudgetBytes: number;
-  /** Of a fresh server: the configuration that waits for it. */
+  /**
+   * The ID of the owner's configuration. For a fresh server, the configuration it is waiting to
+   * join.
+   */
   readonly configId: ConfigId;
   readonly source: NodeId | undefined;
-  /** Hops of the pull path to its root: 0 for a leader or a server without a source. */
+  /** The number of hops to the root of the replication chain; 0 without a sync source. */
   readonly depth: number;
   readonly pullerCount: number;
   readonly isDiskStalled: boolean;
-  /** It has lost a part of its log: it has no vote, and reports nothing durable. */
+  /**
+   * Whether the owner has lost part of its log. If so, it neither votes nor acknowledges entries.
+   */
   readonly isRecovering: boolean;
-  /** The owner's own settings; for people, who should make them the same everywhere. */
+  /** The owner's timing settings, used to warn operators about mismatches. */
   readonly timing: Timing;
 
   /** How long a leader of an older term may still hold its lease, as far as the owner knows. */
   readonly olderLeaseMs: number;
-  /** Of a leader that transfers its leadership: its lease has ended, this one shall campaign. */
+  /**
+   * Set by a leader that has released its lease for a transfer: the server that should campaign.
+   */
   readonly transferee: NodeId | undefined;
-  /** Of a candidate: the leader of the term before has ended its lease for it. */
+  /** Set by a candidate if the previous leader released its lease to transfer leadership to it. */
   readonly isTransferee: boolean;
 
-  /**
-   * What the owner's host says to the hosts of others, a character per byte. The protocol passes it
-   * on, and never reads it.
-   */
+  /** Opaque data from the owner's host, as a Latin-1 string. The consensus core only relays it. */
   readonly note: string | undefined;
 
-  /** Only while fresh: the data directory of the server that may found the cluster with us. */
+  /**
+   * Set only by a fresh server: the data directory of the bootstrap server that it has accepted.
+   */
   readonly sponsor: DirectoryId | undefined;
-  /** Only while fresh: identifies the member list of the configuration file. */
+  /** Set only by a fresh server: a hash of the server list in its configuration file. */
   readonly membersHash: string | undefined;
 };
 
-/** A fact on its way, with the time that it has spent at relays. */
+/** A fact in a message, with the total time it has spent on its owner and on relays. */
 export type GossipEntry = { readonly fact: Fact; readonly ageMs: number };
-/** A fact at rest, with the moment (of our clock) at which its owner wrote it. */
+/** A fact in the gossip map, with the estimated local time at which its owner wrote it. */
 export type KnownFact = { readonly fact: Fact; readonly writtenAt: MonotonicMs };
 export type GossipMap = Map<NodeId, KnownFact>;
 
-/** Which fact of an owner the sender knows; sent so that lost gossip is sent again. */
+/**
+ * Identifies the newest fact that the sender has from one owner, so that lost gossip can be resent.
+ */
 export type DigestEntry = {
   readonly owner: NodeId;
   readonly incarnation: number;

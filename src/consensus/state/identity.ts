@@ -1,43 +1,45 @@
 import type { ClusterId, DirectoryId, NodeId, Timing } from '../../common/types.ts';
 
-/* Who a server is, and by which settings it lives: constant for one boot. */
+/* A server's identity and settings, which are constant while it runs. */
 
-/** A server of the configuration file. */
+/** A server listed in the configuration file. */
 export type ListedServer = { readonly id: NodeId; readonly address: string };
 
-/** Who a replica is; constant for one boot. */
+/** Identifies a replica. Constant until the server restarts. */
 export type Identity = {
-  /** The label of the configuration file. */
+  /** The cluster name from the configuration file. */
   readonly clusterName: string;
-  /** Fresh and random: what a cluster is called that this server founds. */
+  /** A random ID that becomes the cluster ID if this server bootstraps the cluster. */
   readonly proposedClusterId: ClusterId;
   readonly id: NodeId;
   readonly directoryId: DirectoryId;
-  /** Already durable. */
+  /** Identifies this boot. Must be persisted before the replica is created. */
   readonly incarnation: number;
-  /** The servers of the configuration file, to found a cluster with; never the active members. */
+  /**
+   * The servers in the configuration file, used to bootstrap or join. Not the current membership.
+   */
   readonly listedServers: readonly ListedServer[];
-  /** Identifies `listedServers`, so that servers with different files do not found a cluster. */
+  /** A hash of `listedServers`. Servers bootstrap a cluster only if their hashes match. */
   readonly membersHash: string;
-  /** The highest level of commands that this server understands in log entries. */
+  /** The highest feature level that this server supports. */
   readonly commandLevel: number;
   /** The largest memory quota that this server accepts. Without one, it proposes no quota. */
   readonly memoryBudgetBytes?: number;
 };
 export type Timings = Timing & {
-  /** Two clocks gain or lose at most this fraction against true time. */
+  /** The largest tolerated clock rate error, as a fraction of real time. */
   readonly clockDriftMax: number;
 };
 
 export type Limits = {
-  /** Entries of one pull batch, in bytes; one larger entry still fits alone. */
+  /** The maximum size of a pull batch. A larger entry is sent in a batch of its own. */
   readonly batchMaxBytes: number;
-  /** Bytes on their way to one puller. */
+  /** The flow-control window: the maximum bytes in flight to one puller. */
   readonly pullWindowBytes: number;
-  /** Newest part of the log that is kept in memory for pullers. */
+  /** The size of the log tail that is cached in memory for pullers. */
   readonly tailMaxBytes: number;
-  /** Entries that wait for their commit at the leader; more are refused. */
+  /** The maximum uncommitted bytes on the leader. Further proposals are refused (backpressure). */
   readonly uncommittedMaxBytes: number;
-  /** A pull path longer than this is chosen only when there is no shorter one. */
+  /** A replication chain longer than this is used only if there is no shorter one. */
   readonly depthMax: number;
 };

@@ -1,20 +1,25 @@
 /*
- * Each start of a server counts a boot, durably, before anything is said in it. The others keep the
- * newest boot of each member that they have heard of, over their own restarts: they alone can tell
- * a directory that was put back from an older copy that it is one.
+ * An incarnation is a boot count with a random suffix. A server persists a new one at every start,
+ * before it sends any message. Peers persist the newest incarnation they have seen of each member,
+ * which lets them detect a rolled-back data directory.
  *
- * An incarnation is the number of the boot, with some digits that are drawn. For a copy counts on
- * from where it was made, and may count as far as the original did: the digits tell them apart.
+ * A rolled-back directory can reach the same boot count as the original. The suffix distinguishes
+ * the two.
  */
 const drawsPerBoot = 1024;
 
-/** `draw`: from 0 to below 1. */
+/** Returns the incarnation for the next boot. `random` must be in [0, 1). */
 export const nextIncarnation = (before: number, draw: number): number =>
   (bootOf(before) + 1) * drawsPerBoot + Math.floor(draw * drawsPerBoot);
 
-/** 0 in directories that were made before digits were drawn. */
+/**
+ * Extracts the boot count. It is 0 for incarnations stored in the older format without a suffix.
+ */
 export const bootOf = (incarnation: number): number => Math.floor(incarnation / drawsPerBoot);
 
-/** Do both count alike although they are not the same? Then one of them is a copy's. */
+/**
+ * Whether two different incarnations have the same boot count, so that one is from a copied
+ * directory.
+ */
 export const isTwin = (one: number, other: number): boolean =>
   one !== other && bootOf(one) === bootOf(other) && bootOf(one) > 0;

@@ -3,8 +3,8 @@ import type { Replica } from './replica.ts';
 import type { Fact, MonotonicMs } from './types.ts';
 
 /**
- * Other voters that we hear, and that could elect a leader and commit with it: their disks do what
- * they shall, and their logs are whole. Who needs a snapshot first takes part in nothing for now.
+ * Returns the facts of the other voters that could elect a leader and commit: they were heard from
+ * recently, have a working disk and an intact log, and do not need a snapshot.
  */
 export function livingVoters(replica: Replica, now: MonotonicMs): Fact[] {
   const { config, facts, identity, timings, log } = replica;

@@ -3,27 +3,29 @@ import { firstWhere } from '../../common/collections/binary-search.ts';
 import { endOfFit } from '../../common/collections/take-by-size.ts';
 import type { Entry, LogIndex, PersistentState, Position, Term } from './types.ts';
 
-/** Bytes that an entry costs besides its payload: on the wire, on the disk, in memory. */
+/** The estimated size of an entry without its payload, on the wire, on disk and in memory. */
 export const entryOverheadBytes = 48;
 
 /**
- * What the core knows of the log: the term of every entry (as runs of equal terms, so that a
- * million entries cost a few numbers), and the newest entries themselves, for pullers.
+ * The in-memory log: the term of every entry, run-length encoded, and a cache of the newest entries
+ * for pullers.
  *
- * 1. Every index after `base` up to `lastIndex` has an entry, and terms never decrease along it.
- * 2. `base` is committed and applied: nothing that a rule asks for lies before it.
- * 3. Within one generation nothing is removed from the end; every removal begins a new one.
+ * 1. Entries are contiguous from after `base` to `lastIndex`, and their terms never decrease.
+ * 2. `base` is committed and applied, so no protocol rule needs an earlier entry.
+ * 3. The log is append-only within a generation. Every truncation starts a new one.
  */
 export type Log = {
-  /** The position before the first entry that is still there. */
+  /** The position just before the first entry that has not been compacted. */
   base: Position;
   lastIndex: LogIndex;
-  /** Ordered by first index and by term; the last run ends at `lastIndex`. */
+  /** Runs of entries with the same term, in log order. The last run ends at `lastIndex`. */
   runs: { term: Term; firstIndex: LogIndex }[];
-  /** The newest entries, without gap, ending at `lastIndex`. */
+  /** The newest entries, contiguous and ending at `lastIndex`. */
   tail: Entry[];
   tailBytes: number;
-  /** Grows with each truncation: (index, term) may be written, removed and written again. */
+  /**
+   * Incremented on each truncation, because a position can be written, removed and written again.
+   */
   generation: number;
 };
 
@@ -33,7 +35,7 @@ export const sizeOfAll = (entries: readonly Entry[]): number =>
 
 export function createLog({ base, runs, lastIndex, tail }: PersistentState['log']): Log {
   const last = tail.at(-1);
-  assert(last === undefined || last.index === lastIndex, 'the tail ends where the log ends');
+  assert(last === undefined || last.index === lastIndex, 'the cached tail must end at the last index');
   const log: Log = {
     base,
     lastIndex,
@@ -42,12 +44,12 @@ export function createLog({ base, runs, lastIndex, tail }: PersistentState['log'
     tailBytes: sizeOfAll(tail),
     generation: 0,
   };
-  // The disk may hold more: whole files are removed, and the base is the first entry that is left.
+  // The disk is compacted in whole files, so it may still hold entries before the base.
   compactLog(log, base);
   return log;
 }
 
-/** The place in `runs` of the run that holds `index`; -1 before the first. */
+/** Returns the index in `runs` of the run that contains `index`, or -1 before the first run. */
 function runAt(log: Log, index: number): number {
   const { runs } = log;
   return firstWhere(0, runs.length, place => (runs[place]?.firstIndex ?? 0) > index) - 1;
@@ -67,16 +69,16 @@ export function lastPosition(log: Log): Position {
   return run === undefined ? log.base : { term: run.term, index: log.lastIndex };
 }
 
-/** The position at an index that exists. */
+/** Returns the position at `index`, which must be in the log or be its base. */
 export function positionAt(log: Log, index: number): Position {
   const term = termAt(log, index);
-  assert(term !== undefined, 'a position is asked only for an entry of the log');
+  assert(term !== undefined, 'the index must be in the log');
   return { term, index: index as LogIndex };
 }
 
 /**
- * The newest position at or before `index` whose term is at most `term`: nothing newer than it can
- * be common with a log that has an entry of `term` at `index` and diverges there.
+ * Returns the last position at or before `index` whose term is at most `term`. No later entry can
+ * match a log that diverges from ours at that position.
  */
 export function newestWithin(log: Log, { term, index }: Position): Position {
   const end = Math.max(log.base.index, Math.min(index, log.lastIndex));
@@ -91,7 +93,7 @@ export function newestWithin(log: Log, { term, index }: Position): Position {
 
 export function appendToLog(log: Log, entries: readonly Entry[], tailMaxBytes: number): void {
   for (const entry of entries) {
-    assert(entry.index === log.lastIndex + 1, 'the log has no gap');
+    assert(entry.index === log.lastIndex + 1, 'appended entries must be contiguous');
     const run = log.runs.at(-1);
     assert(run === undefined || entry.term >= run.term, 'terms never decrease along the log');
     if (run === undefined || entry.term > run.term) {
@@ -104,7 +106,7 @@ export function appendToLog(log: Log, entries: readonly Entry[], tailMaxBytes: n
   trimTail(log, tailMaxBytes);
 }
 
-/** Waits until twice the allowed bytes are there, so that trimming costs nothing per entry. */
+/** Trims the tail only when it reaches twice its limit, to amortize the cost. */
 function trimTail(log: Log, tailMaxBytes: number): void {
   if (log.tailBytes <= 2 * tailMaxBytes) return;
   let count = 0;
@@ -116,7 +118,7 @@ function trimTail(log: Log, tailMaxBytes: number): void {
   log.tail.splice(0, count);
 }
 
-/** Forgets the entries up to `base`, which is one of them. */
+/** Discards the entries up to and including `base`. */
 export function compactLog(log: Log, base: Position): void {
   const first = (base.index + 1) as LogIndex;
   const kept = log.runs.slice(Math.max(0, runAt(log, first)));
@@ -130,7 +132,7 @@ export function compactLog(log: Log, base: Position): void {
 const runFrom = (run: Log['runs'][number], first: LogIndex): Log['runs'][number] =>
   run.firstIndex < first ? { ...run, firstIndex: first } : run;
 
-/** Forgets all entries: the next one comes after `base`. */
+/** Discards all entries and restarts the log after `base`. */
 export function resetLog(log: Log, base: Position): void {
   log.base = base;
   log.lastIndex = base.index;
@@ -141,7 +143,7 @@ export function resetLog(log: Log, base: Position): void {
 }
 
 export function truncateLog(log: Log, fromIndex: LogIndex): void {
-  assert(fromIndex > 0 && fromIndex <= log.lastIndex, 'a truncation removes entries that exist');
+  assert(fromIndex > 0 && fromIndex <= log.lastIndex, 'the truncation index must be in the log');
   while ((log.runs.at(-1)?.firstIndex ?? 0) >= fromIndex) log.runs.pop();
   log.lastIndex = (fromIndex - 1) as LogIndex;
   while ((log.tail.at(-1)?.index ?? 0) >= fromIndex) {

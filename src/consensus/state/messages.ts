@@ -1,21 +1,21 @@
 import type { ClusterId, DirectoryId, NodeId, Position, Term } from '../../common/types.ts';
 import type { Config, DigestEntry, Entry, GossipEntry } from './facts.ts';
 
-/* What servers say to each other. */
+/* Messages between servers. */
 
-/** What every message carries, both ways, and what is handled before the message itself. */
+/** The header and gossip that every request and reply carries. It is processed before the body. */
 export type Envelope = {
   /** Undefined when the sender belongs to no cluster yet. */
   readonly clusterId: ClusterId | undefined;
-  /** Tells clusters apart only where one of the two has no identity. */
+  /** Compared only if the sender or the receiver has no cluster ID. */
   readonly clusterName: string;
   readonly from: NodeId;
   readonly fromDirectoryId: DirectoryId;
   readonly to: NodeId;
   readonly term: Term;
-  /** The sender's own fact first, then the facts that are news to the receiver. */
+  /** The sender's own fact, followed by the facts not yet sent to the receiver. */
   readonly facts: readonly GossipEntry[];
-  /** Present on heartbeats: what the sender knows, for anti-entropy. */
+  /** Present on heartbeats: the versions of all facts that the sender has, for anti-entropy. */
   readonly digest: readonly DigestEntry[] | undefined;
   /** Present when the receiver's configuration is older than the sender's. */
   readonly config: Config | undefined;
@@ -25,66 +25,79 @@ export type Heartbeat = { readonly type: 'heartbeat'; readonly probeMs: number }
 export type HeartbeatReply = {
   readonly type: 'heartbeatReply';
   readonly probeMs: number;
-  /** Everything that was committed this long before the answer lies at or below `upTo`. */
+  /** Every entry that was committed this long before the reply is at or below `upTo`. */
   readonly staleMs: number | undefined;
   readonly upTo: Position;
 };
-/** Candidacy is a fact (role, term, last) in the envelope; this only carries it directly. */
+/**
+ * Has no fields, because the candidate's role, term and last position are in the envelope's facts.
+ */
 export type RequestVote = { readonly type: 'requestVote' };
-/** The vote is a fact in the envelope. */
+/** Has no fields, because the vote is in the envelope's facts. */
 export type RequestVoteReply = { readonly type: 'requestVoteReply' };
 export type PullEntries = {
   readonly type: 'pullEntries';
-  /** Chosen by the puller, grows with each new stream; stale answers are dropped by it. */
+  /**
+   * Identifies the stream. The puller increases it for each new stream and drops replies to older
+   * ones.
+   */
   readonly pullId: number;
-  /** The entry after which the stream starts (a new pullId) or which was received last. */
+  /** The entry after which a new stream starts; on an open stream, the puller's last entry. */
   readonly prev: Position;
-  /** Of the puller's log, echoed by a refusal (rule 6). */
+  /** The puller's log generation, which a refusal echoes (rule 6). */
   readonly logGeneration: number;
-  /** Bytes received on this stream so far; absolute, so it may be lost or repeated. */
+  /**
+   * Total bytes received on this stream. It is cumulative, so lost or duplicate requests are
+   * harmless.
+   */
   readonly consumedBytes: number;
-  /** How many bytes may be on their way. */
+  /** The maximum bytes that the source may have in flight. */
   readonly windowBytes: number;
 };
 /**
+ * A batch of entries from a sync source.
+ *
  * 1. The entries follow `prev` without a gap, and their terms never decrease.
- * 2. `prev` and the entries stood in the source's log when it sent them.
- * 3. They need not be durable there, nor committed (rule 8).
- * 4. It may be lost, repeated or late; `pullId` says to which stream it belongs.
+ * 2. `prev` and the entries were in the source's log when it sent them.
+ * 3. They need not be durable there, or committed (rule 8).
+ * 4. A batch can be lost, duplicated or delayed. `pullId` identifies its stream.
  */
 export type PullBatch = {
   readonly type: 'pullBatch';
   readonly pullId: number;
-  /** The entry before the first one of `entries`: every batch proves its own place. */
+  /** The position just before `entries`, for the log-matching check (rule 4). */
   readonly prev: Position;
   readonly entries: readonly Entry[];
   readonly sourceLast: Position;
-  /** The source first, then the server it pulls from, up to the root: for the cycle check. */
+  /** The replication chain from the source up to its root, for cycle detection. */
   readonly path: readonly NodeId[];
 };
 export type PullRefusedReason =
-  /** The source has no such entry. */
+  /** The source's log does not contain `prev`. */
   | 'diverged'
-  /** The source has dropped that part of the log. */
+  /** The source has compacted the requested entries. */
   | 'tooOld'
   /** The source cannot serve now (it is fresh, or does not know the puller as a member). */
   | 'notServing'
-  /** The source has truncated its log under the stream. */
+  /** The source has truncated entries that it already sent on this stream. */
   | 'truncated';
 export type PullRefused = {
   readonly type: 'pullRefused';
   readonly pullId: number;
-  /** Echo of the request: the puller acts only while its log still looks like this (rule 6). */
+  /**
+   * Echoed from the request, so that the puller can ignore the refusal if its log has changed (rule
+   * 6).
+   */
   readonly prev: Position;
   readonly logGeneration: number;
   readonly reason: PullRefusedReason;
   readonly sourceLast: Position;
-  /** `diverged`: the newest entry of the source at which the two logs may agree. */
+  /** For `diverged`: the source's last entry at which the two logs may match. */
   readonly hint: Position;
 };
 export type UpdatePosition = {
   readonly type: 'updatePosition';
-  /** Nobody waits for an answer. */
+  /** Whether the receiver should skip the reply. */
   readonly isOneWay: boolean;
 };
 export type UpdatePositionReply = { readonly type: 'updatePositionReply' };

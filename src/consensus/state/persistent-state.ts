@@ -1,51 +1,54 @@
 import type { DirectoryId, LogIndex, NodeId, Position, Term } from '../../common/types.ts';
 import type { Config, Entry } from './facts.ts';
 
-/* What a server finds on its disk, and must find there. */
 
-/** The newest boot of a member that was heard of. */
+/** The newest known incarnation of a member. */
 export type KnownBoot = {
   readonly id: NodeId;
   readonly directoryId: DirectoryId;
   readonly incarnation: number;
 };
 
-/** What must outlive a restart beside term, vote, configuration and log. */
+/** State that is persisted in addition to the term, vote, configuration and log. */
 export type Remembered = {
   /**
-   * The longest lease that a leader may still hold whose round this server has seen: what it owes
-   * when it comes up again. Undefined in older directories, which did not keep it.
+   * The longest lease that a leader whose round this server saw may still hold. The server honours
+   * it after a restart. Undefined in older data directories.
    */
   readonly leaseOwedMs: number | undefined;
-  /** It has left its cluster, and a majority of the others is known to do without it. */
+  /** Whether this server was removed and has confirmed that the cluster no longer needs it. */
   readonly isDeparted: boolean;
-  /** It lost a part of its log, and does not hold again what a leader has confirmed since. */
+  /** Whether this server lost part of its log and has not yet caught up with a leader. */
   readonly isRecovering: boolean;
-  /** It was put back from an older copy, and has heard so: it must not be used any more. */
+  /**
+   * Whether this data directory was found to be rolled back. If so, it must never be used again.
+   */
   readonly isOutdated: boolean;
-  /** Of the others: so that one of them that was put back from an older copy is told. */
+  /** The newest known incarnations of the other members, for rollback detection. */
   readonly knownBoots: readonly KnownBoot[];
-  /** Known to be committed, and durable here; maybe more is. Never removed. */
+  /**
+   * A lower bound on the commit position. Entries up to it are durable here and never truncated.
+   */
   readonly committed: Position | undefined;
-  /** Where entries were removed last: the first of them, with the latest term that was removed. */
+  /** The most recent truncation: the first removed index and the highest removed term. */
   readonly removedFrom: Position | undefined;
 };
 
-/** What a server finds on its disk when it starts. */
+/** The state that a server loads from disk at startup. */
 export type PersistentState = {
   readonly term: Term;
   readonly vote: NodeId | undefined;
   readonly config: Config | undefined;
   readonly remembered: Remembered;
-  /** What the state machine starts from: committed, applied, and an entry of the log. */
+  /** The committed log position that the state machine has already applied. */
   readonly applied: Position;
   readonly log: {
-    /** The position before the first entry: what lies up to there is only in the state. */
+    /** The position just before the first entry. Entries up to it exist only in the snapshot. */
     readonly base: Position;
-    /** First indexes of runs of entries with the same term, in order; together the whole log. */
+    /** The first index of each term in the log, in order. */
     readonly runs: readonly { readonly term: Term; readonly firstIndex: LogIndex }[];
     readonly lastIndex: LogIndex;
-    /** The newest entries, ending at `lastIndex`; as many as should be in memory. */
+    /** The newest entries, ending at `lastIndex`, to cache in memory. */
     readonly tail: readonly Entry[];
   };
 };

@@ -8,13 +8,15 @@ export const votersOf = (config: Config | undefined): readonly Member[] =>
 export const memberOf = (config: Config | undefined, id: NodeId): Member | undefined =>
   config?.members.find(member => member.id === id);
 
-/** Is it named, with this very data directory? A wiped server is another one. */
+/**
+ * Whether the configuration lists this ID with this data directory. A wiped server is not a member.
+ */
 export const isMember = (
   config: Config | undefined,
   { id, directoryId }: Pick<Identity, 'id' | 'directoryId'>,
 ): boolean => memberOf(config, id)?.directoryId === directoryId;
 
-/** Does everybody vote and stay? Then no change of the members is on its way. */
+/** Whether no membership change is in progress: all members vote and none is leaving. */
 export const isSteady = ({ members }: Config): boolean =>
   members.every(({ isVoter, isLeaving }) => isVoter && !isLeaving);
 
@@ -25,8 +27,8 @@ export function isQuorum(config: Config | undefined, supporters: ReadonlySet<Nod
 }
 
 /**
- * The largest value that a quorum of voters has reached. `reachedBy` must give a number for every
- * voter; what proves nothing counts as the smallest value.
+ * Returns the largest value that a quorum of voters has reached. `reachedBy` must return 0 for a
+ * voter whose value is unknown.
  */
 export function reachedByQuorum(
   config: Config | undefined,

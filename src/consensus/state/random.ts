@@ -1,7 +1,10 @@
-/** State of a small generator (mulberry32): part of the replica, so a replay draws the same. */
+/**
+ * The state of a mulberry32 generator. It is part of the replica, so that replays are
+ * deterministic.
+ */
 export type RandomState = { value: number };
 
-/** The next fraction in [0, 1). */
+/** Returns a pseudorandom number in [0, 1). */
 export function nextFraction(random: RandomState): number {
   random.value = (random.value + 0x6d2b79f5) | 0;
   let mixed = Math.imul(random.value ^ (random.value >>> 15), 1 | random.value);
@@ -9,7 +12,7 @@ export function nextFraction(random: RandomState): number {
   return ((mixed ^ (mixed >>> 14)) >>> 0) / 2 ** 32;
 }
 
-/** A number of milliseconds in [low, high). */
+/** Returns a pseudorandom duration in [lowMs, highMs). */
 export function nextBetween(random: RandomState, lowMs: number, highMs: number): number {
   return lowMs + nextFraction(random) * (highMs - lowMs);
 }

@@ -15,41 +15,44 @@ import type {
   WallMs,
 } from './types.ts';
 
-/* What a replica is made of: one part for each of the files that own it. */
+/* The components of a replica's state, grouped by the feature that owns them. */
 
-/** What we know of the way to a peer. Liveness only. */
+/** The state of the link to a peer. It is not counted toward any quorum. */
 export type Peer = {
   readonly id: NodeId;
-  /** The newest fact of each owner that we have sent to the peer; what it lacks is news to it. */
+  /** The newest fact from each owner that we have sent to the peer. */
   told: Map<NodeId, Fact>;
-  /** It said last that it is no member, or is one with another directory. */
+  /** Whether the peer's last message came from an ID or data directory that is not a member. */
   isOutsider: boolean;
-  /** When a heartbeat of ours was answered last: the link works both ways. */
+  /** When the peer last replied to a heartbeat, which proves that the link works both ways. */
   confirmedAt: MonotonicMs;
   isReached: boolean;
   /** Smoothed round trip time. */
   roundTripMs: number;
-  /** A position report waits for its answer since then; only one is on its way. */
+  /** When the unanswered UpdatePosition was sent, if there is one. At most one is in flight. */
   reportedAt: MonotonicMs | undefined;
-  /** The candidacy that we have refused to vote for, to say so only once. */
+  /** The last term in which we denied the peer a vote, so that each denial is logged once. */
   deniedTerm: Term;
-  /** It knows of itself at least what we know of it. Before, our messages tell it that. */
+  /**
+   * Whether the peer has sent an own fact at least as new as our copy. Until then we send it that
+   * copy.
+   */
   hasShownItself: boolean;
-  /** Its settings are other ones than ours, and this was told. */
+  /** Whether we have logged that the peer's timing settings differ from ours. */
   hasOtherTiming: boolean;
   readonly pace: SourcePace;
 };
 
-/** How fast a peer is as a source of entries (patience). */
+/** A peer's measured latency as a sync source (see pull-timeout.ts). */
 export type SourcePace = {
-  /** There are entries that it has not sent, since then. */
+  /** When we began waiting for entries from the peer; undefined if we are not waiting. */
   owedSince: MonotonicMs | undefined;
-  /** What it has needed for some, the longest time of late, and when that was. */
+  /** The recent peak time that the peer took to deliver a batch, measured at `sampledAt`. */
   neededMs: number;
   neededAt: MonotonicMs;
 };
 
-/** A server that pulls from us, and how far it was served. */
+/** A server that pulls entries from us, and the progress of its stream. */
 export type Puller = {
   readonly id: NodeId;
   readonly pullId: number;
@@ -58,42 +61,45 @@ export type Puller = {
   sentBytes: number;
   consumedBytes: number;
   windowBytes: number;
-  /** The commit index that the puller was told of last. */
+  /** The commit index last sent to the puller. */
   sentCommitIndex: LogIndex;
   sentAt: MonotonicMs;
   heardAt: MonotonicMs;
-  /** Entries are being read from the disk for it. */
+  /** Whether a disk read for this puller is in progress. */
   isReading: boolean;
 };
 
-/** The stream on which we pull. */
+/** The stream on which this server pulls entries from its sync source. */
 export type Pull = {
   readonly source: NodeId;
   readonly pullId: number;
-  /** What was asked for; an answer counts only while our log still ends there (rule 6). */
+  /**
+   * The requested position and our log's state at the time. A refusal applies only while they are
+   * unchanged (rule 6).
+   */
   readonly askedPrev: Position;
   readonly askedLast: Position;
   readonly askedGeneration: number;
-  /** The source has shown that it holds `askedPrev`. */
+  /** Whether the source has confirmed that its log matches ours at `requestedPrev`. */
   isMatched: boolean;
   consumedBytes: number;
-  /** What the source was told of `consumedBytes`. */
+  /** The value of `consumedBytes` last sent to the source. */
   grantedBytes: number;
   askedAt: MonotonicMs;
   heardAt: MonotonicMs;
-  /** When the newest stream from this source was opened. */
+  /** When this stream was opened. */
   readonly beganAt: MonotonicMs;
-  /** A batch was lost: the stream brings nothing more that we could use. */
+  /** Whether a batch was lost, so that the stream must be reopened. */
   hasGap: boolean;
   /** The source, the server from which it pulls, and so on up to the root. */
   path: readonly NodeId[];
-  /** Since when somebody is known to be ahead of us although the source sends nothing. */
+  /** Since when the source has sent no entries although some peer is ahead of us. */
   stalledAt: MonotonicMs | undefined;
 };
 
 export type WaitingRead = { readonly id: number; readonly round: number };
 
-/** What only a leader knows. */
+/** State that exists only on the leader. */
 export type Leadership = {
   round: number;
   /** Start times of the rounds since the newest confirmed one, oldest first. */
@@ -102,164 +108,184 @@ export type Leadership = {
   /** Start of the newest round that a quorum has seen. */
   confirmedAt: MonotonicMs;
   reads: WaitingRead[];
-  /** Proposals that wait for their commit. */
+  /** The last index and size of each uncommitted append, oldest first. */
   uncommitted: { readonly lastIndex: LogIndex; readonly bytes: number }[];
   uncommittedBytes: number;
-  /** No read is answered on a lease whose round is older than this one. */
+  /** The first round whose confirmation establishes a lease. */
   leaseFromRound: number;
-  /** The lease was ended for a transferee, which may still be elected: so for the whole term. */
+  /**
+   * Whether the lease was released for a transfer. This lasts all term, because the transferee can
+   * still win.
+   */
   isLeaseReleased: boolean;
   transfer: Transfer | undefined;
-  /** Wanted changes of the members, oldest first. */
+  /** Pending membership requests, oldest first. */
   memberRequests: MemberRequest[];
-  /** What was committed a while ago: who holds that has caught up. */
+  /** The commit index at the last heartbeat. A member that reaches it counts as caught up. */
   catchUpIndex: LogIndex;
-  /** What the clocks showed at the first proposal: the stamps of entries count from there. */
+  /** The clock readings at the term's first proposal, from which entry timestamps are computed. */
   stampsFrom: { readonly wallMs: WallMs; readonly now: MonotonicMs } | undefined;
-  /** What the other voters held together when that changed last, and when it did. */
+  /** The sum of the other live voters' durable indexes. A change indicates replication progress. */
   heldIndexes: number;
   progressAt: MonotonicMs;
-  /** How long the log was when a newcomer showed up, under that version of the configuration. */
+  /** The configuration version and the last log index when a joining server appeared. */
   newcomerAt: { readonly version: number; readonly index: LogIndex } | undefined;
-  /** Not before then it is tried again to find a leader in the place of one that shall go. */
+  /** The earliest time at which a leader that is being removed may attempt another transfer. */
   retireAt: MonotonicMs;
 };
 
-/** `configId` is that of the configuration which does what is wanted, once it is made. */
+/** A pending membership request. `configId` is set once a configuration includes its changes. */
 export type MemberRequest = {
   readonly id: number;
   readonly changes: readonly MemberChange[];
   readonly configId: ConfigId | undefined;
 };
 
-/** A leadership on its way to another server. */
+/** A leadership transfer in progress. */
 export type Transfer = {
-  /** Of the request that waits for it; undefined when it is our own idea. */
+  /** The request ID, or undefined if the leader started the transfer itself. */
   readonly id: number | undefined;
   readonly to: NodeId;
   readonly startedAt: MonotonicMs;
-  /** The transferee has everything, and was told to campaign. */
+  /** Whether the transferee has caught up and has been asked to campaign. */
   isNamed: boolean;
 };
 
-/** Everything that was committed at `asOf` (our clock) lies at or below `upTo`. */
+/** A freshness bound: every entry committed by local time `asOf` is at or below `upTo`. */
 export type Horizon = { readonly asOf: MonotonicMs; readonly upTo: Position };
 
-/** Elections that we stand in, and candidacies that we judge (election). */
+/** This server's election state, as a candidate and as a voter. */
 export type ElectionState = {
-  /** When it passes without a round of a leader, we ask whether we would be elected. */
+  /** When to start a pre-vote, unless a new leader round arrives first. */
   deadline: MonotonicMs;
-  /** Our consecutive candidacies that found no majority, since a leader was known. */
+  /** The number of elections we have lost by timeout since the last known leader. */
   lostCount: number;
-  /** Who supports us, in a pre-vote or a vote. */
+  /** The servers that have granted us their vote or pre-vote in the current campaign. */
   readonly tally: Set<NodeId>;
-  /** The pre-candidate that we would vote for; we ourselves, when we are one and come first. */
+  /** The server that holds our pre-vote, which may be this one. */
   support: NodeId | undefined;
   supportedAt: MonotonicMs;
-  /** Whom we have supported in vain since a leader was known, and until when: others go first. */
+  /**
+   * When each pre-candidate last timed out while holding our pre-vote. Cleared when a leader is
+   * known.
+   */
   readonly hadTurnAt: Map<NodeId, MonotonicMs>;
 };
 
-/** That there is a leader, as far as it has shown itself to us (rounds). */
+/** Evidence that the leader is alive (see rounds.ts). */
 export type LeaderEvidence = {
-  /** The newest round that has reached us, over whatever path. */
+  /** The newest leader round received, directly or through relays. */
   seen: Round;
-  /** When that round was started, by our clock and the ages gathered on its way. */
+  /** The estimated local time at which the round `seen` started. */
   seenAt: MonotonicMs;
-  /** When we learned that it is gone: its machine refuses us, or it says that it leads no more. */
+  /** When the leader last refused a connection or reported that it had stepped down. */
   goneAt: MonotonicMs;
 };
 
-/** What we owe to leaders that may still answer reads alone (leases). */
+/** The leader leases that this server must honour (see leader-lease.ts). */
 export type LeaseDebts = {
-  /** When a round of any leader was heard last, by our own clock; a boot counts as such. */
+  /** The local time at which we last saw a new round from any leader. A restart counts as one. */
   seenAt: MonotonicMs;
-  /** The lease that this round gives to its leader, by the leader's settings. */
+  /** The lease duration configured on the leader of the last round seen. */
   seenMs: number;
-  /** What we would owe after a restart; durable. */
+  /** The persisted lease duration to honour after a restart. */
   owedMs: number;
-  /** Until then a leader of a term before ours may hold a lease, as far as we know. */
+  /**
+   * The latest time until which a leader of an earlier term may hold a lease, as far as we know.
+   */
   olderEndsAt: MonotonicMs;
-  /** The leader before us, or before the candidate that has our vote, has ended its lease. */
+  /** Whether the previous leader released its lease to us or to the candidate we voted for. */
   isOlderReleased: boolean;
-  /** The end of the longest older lease that our voters know of: no commit before it. */
+  /** When the longest lease reported by our voters ends. We commit nothing before then. */
   deferCommitUntil: MonotonicMs | undefined;
 };
 
-/** Up to when we know what was committed (freshness). */
+/** State for bounded-staleness reads (see bounded-staleness.ts). */
 export type Freshness = {
   horizon: Horizon | undefined;
-  /** Durations that began before it may have been longer than our clock tells. */
+  /** The time of the last clock jump. Durations that started earlier may be underestimated. */
   clockTrustedSince: MonotonicMs;
 };
 
-/** From whom we pull (pull-entries, sync-source, install-snapshot). */
+/** The follower's side of replication: its sync source and pull stream. */
 export type Pulling = {
   stream: Pull | undefined;
-  /** The host is getting a snapshot from this server; nothing is pulled until it is there. */
+  /** The server from which the host is fetching a snapshot. Pulling is paused in the meantime. */
   fetchingFrom: NodeId | undefined;
   sourceChangedAt: MonotonicMs;
-  /** The source was taken because the leader could not be reached. */
+  /** Whether the source was chosen only because no leader was reachable. */
   isDetour: boolean;
-  /** Streams that were opened since the boot: their ids count on from here. */
+  /** The number of streams opened since startup, used to generate pull IDs. */
   streamCount: number;
   /** Sources not to be chosen before the given time. */
   readonly deniedSources: Map<NodeId, MonotonicMs>;
-  /** How far our log went at the heartbeat before the last one, and at that one. */
+  /** Our last log position at each of the last two heartbeats, oldest first. */
   lastAtBeats: readonly [Position, Position];
 };
 
-/** A puller that has come further than we, who follow the same leader. */
+/** A pull request from a follower that is slightly ahead of us. It waits for us to catch up. */
 export type EarlyPuller = { readonly request: PullEntries; readonly until: MonotonicMs };
 
-/** What our disk has not finished yet (appending, tick). */
+/** Tracks pending log writes to detect a stalled disk. */
 export type DiskState = {
   /** Appends that are not durable yet, oldest first. */
   unpersisted: { readonly lastIndex: LogIndex; readonly appendedAt: MonotonicMs }[];
   isStalled: boolean;
 };
 
-/** Whether our log holds what it has acknowledged (recovery). */
+/** State for detecting and recovering from log loss (see log-loss.ts). */
 export type Recovery = {
-  /** A part of the log was lost: no vote, nothing durable for others. Durable. */
+  /**
+   * Whether part of the log was lost. The server then neither votes nor acknowledges. Persisted.
+   */
   isRecovering: boolean;
-  /** What must be held until this is over; undefined while no leader has told. */
+  /**
+   * The position that must be durable for recovery to end. Undefined until a leader provides it.
+   */
   target: Position | undefined;
-  /** Where entries were removed last. Durable. */
+  /**
+   * The most recent truncation: the first removed index and the highest removed term. Persisted.
+   */
   removedFrom: Position | undefined;
-  /** The newest commit position that was written down. Durable. */
+  /** The commit position most recently saved to disk. */
   notedCommit: Position;
   commitNotedAt: MonotonicMs;
   isHopelessTold: boolean;
 };
 
-/** What we have told of ourselves (gossip). */
+/** State for publishing this server's own fact (see gossip.ts). */
 export type OwnFact = {
-  /** How many facts this boot has published. */
+  /** The number of facts published since startup. */
   sequence: number;
-  /** It is written anew before the next message, although it says nothing new. */
+  /** Forces a new fact before the next message, even if its content is unchanged. */
   mustRenew: boolean;
-  /** What the host says in it. */
+  /** Opaque data that the host attaches to the fact. */
   note: string | undefined;
 };
 
-/** What counts only while a server is fresh (founding). */
+/** State used only while the server is waiting to bootstrap or join a cluster. */
 export type Newcomer = {
-  /** The directory of the founder that we have answered. */
+  /** The data directory of the bootstrap server that we have accepted. */
   sponsor: DirectoryId | undefined;
-  /** The newest configuration that waits for us, or does without us: no older one is ours. */
+  /** The newest configuration that added us as pending or removed us. We join only a later one. */
   awaitedIn: ConfigId;
-  /** The cluster that waits for us, or that we have left: no other one is listened to. */
+  /**
+   * The cluster that we are joining or were removed from. Messages from other clusters are dropped.
+   */
   awaitedBy: ClusterId | undefined;
   isForeignTold: boolean;
   isWaitingTold: boolean;
   missingTold: string;
 };
 
-/** How we leave (departure). */
+/** The progress of this server's removal from the cluster (see removal.ts). */
 export type Departure = {
-  /** Not named any more: since it was told, until nobody needs us. */
+  /**
+   * `awaited` means that the configuration excludes this server, but the cluster may still need it.
+   */
   state: 'none' | 'awaited' | 'done';
-  /** The configuration under which this server has left, in an earlier life: where to knock. */
+  /**
+   * The configuration that removed this server before its restart. It lists the peers to contact.
+   */
   readonly leftConfig: Config | undefined;
 };

@@ -35,8 +35,8 @@ import type {
 } from './types.ts';
 
 /**
- * The protocol's whole state at one server: plain data, to be copied, compared and printed. What
- * several rules speak of stands here by itself; the rest in the part of the file that owns it.
+ * The complete consensus state of one server. It is plain data, so it can be cloned, compared and
+ * printed. Shared fields are at the top level; the rest is grouped by feature.
  */
 export type Replica = {
   readonly identity: Identity;
@@ -45,46 +45,46 @@ export type Replica = {
   readonly random: RandomState;
   readonly bootedAt: MonotonicMs;
 
-  // Durable: changed only together with the effect that writes it.
+  // Persistent state. Change it only together with the effect that writes it to disk.
   term: Term;
   vote: NodeId | undefined;
   config: Config | undefined;
   readonly log: Log;
-  /** Its directory is an older copy, which has forgotten votes: nothing is ever done with it. */
+  /** Whether the data directory was rolled back. If so, the replica only halts. */
   isOutdated: boolean;
-  /** The newest boot of each other member that was heard of, in this life or an earlier one. */
+  /** The newest known incarnation of each other member, kept across restarts. */
   readonly knownBoots: Map<NodeId, KnownBoot>;
 
   role: Role;
-  /** The leader of `term`, once a round of it was seen. */
+  /** The leader of `term`, known once one of its rounds has been seen. */
   leader: NodeId | undefined;
   leadership: Leadership | undefined;
-  /** When `beat` is due: the rounds of a leader, and what everybody does once per interval. */
+  /** When the next heartbeat and the other periodic work are due. */
   heartbeatDeadline: MonotonicMs;
 
   // appliedIndex <= applyIndex <= both commit and durableIndex <= the end of the log.
   /** The newest committed position in our log. */
   commit: Position;
-  /** The newest commit position heard of that our log cannot use yet. */
+  /** The newest commit position received whose entry is not in our log yet. */
   pendingCommit: Position;
   durableIndex: LogIndex;
   appliedIndex: LogIndex;
-  /** Commands of a higher level are not in use; the host says so. */
+  /** The cluster's active feature level, as reported by the host. */
   commandLevel: number;
-  /** Up to here the host was told to apply. */
+  /** The index up to which the host has been asked to apply. */
   applyIndex: LogIndex;
 
   /** The newest fact of every known server, our own included. */
   readonly facts: GossipMap;
   readonly peers: Map<NodeId, Peer>;
   readonly pullers: Map<NodeId, Puller>;
-  /** Who asked for what comes behind entries that we are about to get ourselves. */
+  /** Pull requests that wait for entries we are about to receive ourselves. */
   readonly earlyPullers: Map<NodeId, EarlyPuller>;
-  /** Durable positions, ours or relayed, that the leader may not know. */
+  /** Whether there may be durable positions, ours or relayed, to report to the leader. */
   isReportDue: boolean;
-  /** Rounds that were started since the boot to confirm reads, and for nothing else. */
+  /** The number of rounds started only to confirm reads, since startup. */
   readRounds: number;
-  /** When events that may come all the time were told last. */
+  /** When each rate-limited event type was last emitted. */
   readonly rarelyTold: Map<ClusterEvent['type'], MonotonicMs>;
 
   readonly ownFact: OwnFact;
@@ -99,12 +99,12 @@ export type Replica = {
   readonly departure: Departure;
 };
 
-/** Before every moment of any clock. */
+/** A time earlier than any clock reading. */
 export const never = Number.NEGATIVE_INFINITY as MonotonicMs;
 
 /**
- * The members are our peers; while we are none of them, the servers of the file. Those that are
- * peers already keep what is known of them.
+ * Updates `peers` to match the configuration, keeping the state of existing peers. A non-member
+ * also contacts the servers in its configuration file.
  */
 export function followMembers(replica: Replica): void {
   const { identity } = replica;
@@ -136,7 +136,7 @@ export function followMembers(replica: Replica): void {
   }
 }
 
-/** A link that has not answered for this long is taken for broken. */
+/** A link counts as down after this long without a heartbeat reply. */
 export const linkTimeoutMs = ({ heartbeatIntervalMs, electionTimeoutMs }: Timings): number =>
   Math.max(3 * heartbeatIntervalMs, electionTimeoutMs / 2);
 
@@ -146,15 +146,15 @@ export function isLinkUp(replica: Replica, peer: NodeId, now: MonotonicMs): bool
 }
 
 /**
- * The cluster to which this server belongs: without an identity while it belongs to none. One that
- * has left may come back to no other one: what it holds is of this one.
+ * Returns this server's cluster; the ID is undefined until it has one. A removed server keeps the
+ * ID, because its data must not be used in another cluster.
  */
 export const clusterOf = ({ config, newcomer, identity }: Replica): ClusterReference => ({
   clusterId: config?.clusterId ?? newcomer.awaitedBy,
   clusterName: identity.clusterName,
 });
 
-/** A voter with a whole log: it may elect and be elected. */
+/** Whether this server may vote and campaign: it is a voter and its log is intact. */
 export const mayVote = (replica: Replica): boolean =>
   !replica.recovery.isRecovering && isVoter(replica);
 

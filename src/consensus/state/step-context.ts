@@ -2,10 +2,10 @@ import type { ClusterEvent } from '../../common/events/cluster-event.ts';
 import type { Effect, MessageBody, MonotonicMs, NodeId, RequestAnswer } from './types.ts';
 
 /**
- * One turn of the protocol: one event, its time, and what it leads to.
+ * The current time and the collected output of one call to `step`.
  *
- * Messages are put into envelopes at the end of the turn, so that all of them carry the state after
- * it and none leaves before what the turn made durable.
+ * Envelopes are built at the end of the step, so that every message carries the final state and
+ * follows the step's durable writes.
  */
 export type Turn = {
   readonly now: MonotonicMs;

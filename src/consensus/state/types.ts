@@ -1,4 +1,4 @@
-/* The words of the core, for whoever speaks with it: in one place, wherever they are explained. */
+/* Re-exports the types that callers of the consensus core need. */
 
 export type {
   ClusterId,

@@ -1,27 +1,30 @@
 import { once } from 'node:events';
 import type { ServerWritableStream } from '@grpc/grpc-js';
 
-/** Who takes nothing at all for so long is given up: what is held for it is held from others. */
+/** How long a receiver may read nothing before the write fails and frees its resources. */
 const usualPatienceMs = 30_000;
 
-/** Writes, and waits while the other side is slower than we are: nothing piles up. */
+/**
+ * Writes a reply with backpressure. Throws if the call is cancelled or the receiver stops reading.
+ */
 export async function write<Reply>(
   call: ServerWritableStream<unknown, Reply>,
   reply: Reply,
   patienceMs = usualPatienceMs,
 ): Promise<void> {
-  if (call.cancelled) throw new Error('it is not wanted any more');
+  if (call.cancelled) throw new Error('the call was cancelled');
   if (call.write(reply)) return;
-  // Several messages wait by now, and on a slow line all of them take longer than our patience.
+  // Draining the entire buffer can exceed the timeout on a slow link, so fail only without
+  // progress.
   for (let waiting = call.writableLength; !(await isDrained(call, patienceMs)); ) {
     if (call.writableLength >= waiting) {
-      throw new Error(`the other side has taken nothing for ${patienceMs / 1000} s`);
+      throw new Error(`the receiver has read nothing for ${patienceMs / 1000} s`);
     }
     waiting = call.writableLength;
   }
 }
 
-/** Whether all that waited has gone, or nobody wants it any more, within our patience. */
+/** Resolves to true when the stream drains or is cancelled, and to false on timeout. */
 async function isDrained(
   call: ServerWritableStream<unknown, unknown>,
   patienceMs: number,

@@ -2,12 +2,12 @@ import type { ChannelOptions } from '@grpc/grpc-js';
 import { type Endpoint, formatAddress, hostName, parseHost } from '../../common/addresses.ts';
 import { mebibyte } from '../../common/types.ts';
 
-/** Larger than any batch of the protocol with its envelope; the gateway's limits are far below. */
+/** The gRPC message size limit. It exceeds any batch with its envelope and all gateway limits. */
 export const messageMaxBytes = 32 * mebibyte;
 
 /**
- * Channels of clients: quick to come back (the library's own backoff grows to two minutes), quick
- * to notice a dead peer, and never shared between two clients of one process.
+ * Options for client channels: fast reconnects (the default backoff grows to two minutes), fast
+ * detection of dead peers, and no connection sharing between clients in one process.
  */
 export const channelOptions: ChannelOptions = {
   'grpc.initial_reconnect_backoff_ms': 100,
@@ -17,28 +17,28 @@ export const channelOptions: ChannelOptions = {
   'grpc.keepalive_timeout_ms': 5000,
   'grpc.keepalive_permit_without_calls': 1,
   'grpc.use_local_subchannel_pool': 1,
-  // Records of every connection and call, for a service that is not offered.
+  // Channelz would track every connection and call, but its service is not exposed.
   'grpc.enable_channelz': 0,
-  // What `http_proxy` names is for the way out, not for servers of one cluster.
+  // Traffic within the cluster must not go through `http_proxy`.
   'grpc.enable_http_proxy': 0,
   'grpc.max_receive_message_length': messageMaxBytes,
   'grpc.max_send_message_length': messageMaxBytes,
-  // By default a connection brings 64 KiB per round trip: 1 MB/s from another continent.
+  // The default window of 64 KiB limits an intercontinental link to about 1 MB/s.
   'grpc-node.flow_control_window': 8 * mebibyte,
 };
 
 /**
- * Of a request: what is larger comes in pieces. It is read before anybody can look at it, and
- * millions of empty commands, each of which becomes an object, fit into 32 MiB.
+ * The request size limit; larger commands are chunked. Requests are decoded before they are
+ * validated, and 32 MiB could hold millions of empty commands that each become an object.
  */
 const requestMaxBytes = 4 * mebibyte;
 
-/** Streams of one connection at a time: what comes beyond waits at its client. */
+/** The maximum concurrent streams per connection. The client queues any further ones. */
 export const streamsMax = 1000;
 
 export const serverOptions: ChannelOptions = {
   'grpc.max_concurrent_streams': streamsMax,
-  // A client server speaks every few seconds; whoever has no open stream for so long has gone.
+  // A gateway sends requests every few seconds, so a connection idle for this long is abandoned.
   'grpc.max_connection_idle_ms': 300_000,
   'grpc.enable_channelz': 0,
   'grpc.keepalive_time_ms': 10_000,

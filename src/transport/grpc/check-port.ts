@@ -1,7 +1,7 @@
 import { createServer } from 'node:net';
 import { type Endpoint, hostName } from '../../common/addresses.ts';
 
-/** Why nobody on this machine could listen there now; undefined: it is free. */
+/** Tries to listen on the endpoint. Resolves to the error, or to undefined if the port is free. */
 export function listenProblem({
   host,
   port,

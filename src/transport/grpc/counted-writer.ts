@@ -1,4 +1,4 @@
-/** The half of a gRPC stream that takes messages. */
+/** The writable side of a gRPC stream. */
 export type MessageStream<Message> = {
   write(message: Message, taken: () => void): unknown;
   readonly writableEnded: boolean;
@@ -6,8 +6,8 @@ export type MessageStream<Message> = {
 };
 
 /**
- * Writes to a stream, and knows how much the other side has not taken yet. The stream's own
- * `writableLength` counts messages, however large they are.
+ * Writes to a stream and counts the bytes still buffered. The stream's own `writableLength` counts
+ * messages regardless of size.
  */
 export class CountedWriter<Message> {
   readonly #stream: MessageStream<Message>;

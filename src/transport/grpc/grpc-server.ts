@@ -17,39 +17,42 @@ export type GrpcService = {
 };
 
 export type GrpcServer = {
-  /** What the standard health service answers, for the whole server. */
+  /** Sets the server-wide status that the standard gRPC health service reports. */
   setHealth(serving: ServingStatus): void;
-  /** Listens there, too. Throws a StartupError with one sentence when it cannot. */
+  /** Listens on an additional endpoint. Throws a StartupError on failure. */
   listen(endpoint: Endpoint): Promise<void>;
-  /** Listens there no more; whoever is connected may stay for a moment. */
+  /** Stops listening on the endpoint. Its connections get a short time to drain. */
   leave(endpoint: Endpoint): void;
   close(): Promise<void>;
 };
 
 export type GrpcServerOptions = {
-  /** For so long a port that is in use is tried again before it is given up. */
+  /** How long to retry a port that is in use, in milliseconds. Defaults to 0. */
   readonly retryMs?: number;
-  /** There is something to wait for before it can listen. */
+  /** Called with a log message when the server has to wait for its port. */
   readonly waiting?: (text: string) => void;
-  /** Connections at a time, at each place where it listens. */
+  /** The maximum concurrent connections per endpoint. Defaults to 2048. */
   readonly connectionsMax?: number;
   readonly greetingMs?: number;
-  /** Somebody has connected who cannot be served. */
+  /** Called when an incoming connection is rejected. */
   readonly refused?: (address: string, reason: string) => void;
 };
 
-/** How long those may stay who are connected to an address that is given up. */
+/** How long connections may drain after the server stops listening on their endpoint. */
 const drainMs = 1000;
 const defaults = {
   retryMs: 0,
   waiting: () => undefined,
-  // Each program that uses the cluster has one; the other servers must always find a place.
+  // Each client process uses a connection, and there must always be capacity left for peers.
   connectionsMax: 2048,
   greetingMs: 5000,
   refused: () => undefined,
 };
 
-/** Listens with the given services and the health service. Throws a StartupError in a sentence. */
+/**
+ * Starts a gRPC server with the given services, health and reflection. Throws a StartupError if it
+ * cannot listen.
+ */
 export async function startGrpcServer(
   endpoint: Endpoint,
   services: readonly GrpcService[],
@@ -80,7 +83,7 @@ export async function startGrpcServer(
     close: () => {
       for (const { door, injector } of places.values()) {
         door.close();
-        // Connections that it was handed the library would leave open, and answer, for ever.
+        // `forceShutdown` does not close injected connections; grpc-js would keep serving them.
         injector.drain(0);
       }
       server.forceShutdown();

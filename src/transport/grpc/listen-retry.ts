@@ -5,12 +5,11 @@ import { addressOf } from './channel-options.ts';
 import { knock } from './tcp-probe.ts';
 
 const pauseMs = 100;
-/** The system keeps the port of an outgoing connection for a minute after it was closed. */
+/** The OS holds the port of a closed outgoing connection for a minute (TIME_WAIT). */
 const outgoingMaxMs = 65_000;
 
 const outgoing =
-  'an outgoing connection of this machine has the port; choose one below 32768 in the ' +
-  'configuration, which the system does not give to such connections';
+  'an outgoing connection on this machine is using the port; configure a port below 32768, ' + 'outside the ephemeral range';
 
 const problems: Readonly<Record<string, string>> = {
   EADDRINUSE: 'the port is in use; stop the other program, or change the port in the configuration',
@@ -20,15 +19,18 @@ const problems: Readonly<Record<string, string>> = {
 };
 
 export type PortPatience = {
-  /** For so long a port on which another program listens is tried again: it may be about to go. */
+  /** How long to retry a port on which another process listens, in case it is shutting down. */
   readonly retryMs: number;
-  /** The same for a port that an outgoing connection has got by chance. */
+  /** How long to retry a port that an outgoing connection is using. Defaults to 65 s. */
   readonly outgoingMs?: number;
-  /** Told once, when the wait may be a longer one. */
+  /** Called once with a log message if an outgoing connection is using the port. */
   readonly waiting: (text: string) => void;
 };
 
-/** Listens, in time. `listen` tells what went wrong. Throws a StartupError with one sentence. */
+/**
+ * Calls `listen`, which resolves to its error, and retries while the port is in use. Throws a
+ * StartupError on timeout or any other error.
+ */
 export async function listenPatiently(
   endpoint: Endpoint,
   listen: () => Promise<NodeJS.ErrnoException | undefined>,
@@ -41,19 +43,19 @@ export async function listenPatiently(
     const problem = await listen();
     if (problem === undefined) return;
     const isInUse = problem.code === 'EADDRINUSE';
-    // A port that is taken, and on which nobody listens, belongs to an outgoing connection.
+    // A port that is in use but accepts no connections belongs to an outgoing connection.
     const isOutgoing = isInUse && ['refused', 'unreachable'].includes(await knock(endpoint));
     const patienceMs = isOutgoing ? outgoingMs : retryMs;
     if (!isInUse || performance.now() - startedAt >= patienceMs) {
       const reason = isOutgoing ? outgoing : portReason(problem);
       throw new StartupError(`cannot listen on ${address}: ${reason}`);
     }
-    if (isOutgoing && !isTold) waiting(`waits for ${address}: an outgoing connection has the port`);
+    if (isOutgoing && !isTold) waiting(`waiting for ${address}: an outgoing connection is using the port`);
     isTold ||= isOutgoing;
     await wait(pauseMs);
   }
 }
 
-/** Why a port could not be had, and what to do about it. */
+/** Explains a listen error and how to fix it. */
 export const portReason = ({ code = '', message }: NodeJS.ErrnoException): string =>
   problems[code] ?? message;

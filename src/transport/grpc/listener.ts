@@ -3,26 +3,26 @@ import { type Endpoint, hostName } from '../../common/addresses.ts';
 import { listenPatiently, type PortPatience } from './listen-retry.ts';
 
 export type DoorOptions = PortPatience & {
-  /** Connections at a time; who comes beyond is turned away. */
+  /** The maximum concurrent connections. Further ones are rejected. */
   readonly connectionsMax: number;
-  /** Within this time a connection must have begun to speak HTTP/2. */
+  /** How long a new connection may take to send the HTTP/2 preface. */
   readonly greetingMs: number;
-  /** A connection that speaks the protocol; what was read of it is to be read again. */
+  /** Called with each HTTP/2 connection. The preface has been pushed back onto the socket. */
   readonly admit: (socket: Socket) => void;
   readonly refused: (address: string, reason: string) => void;
 };
 
-/** What every HTTP/2 client sends first (RFC 9113, 3.4). */
+/** The HTTP/2 client connection preface (RFC 9113, 3.4). */
 const preface = Buffer.from('PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n', 'latin1');
 
 /**
- * A place where a server listens. The gRPC library would keep connections that say nothing, or
- * speak TLS to it, for ever, as many as come; and a port that was taken once it never gets.
+ * A TCP listener in front of the gRPC server. On its own, grpc-js keeps any number of silent or TLS
+ * connections open forever, and cannot bind a port again after a failed attempt.
  */
 export class Door {
   readonly #server: Server;
   readonly #options: DoorOptions;
-  /** Those that have not spoken yet. */
+  /** Sockets that have not sent the preface yet. */
   readonly #strangers = new Set<Socket>();
 
   private constructor(options: DoorOptions) {
@@ -30,19 +30,19 @@ export class Door {
     this.#server = createServer({ allowHalfOpen: true }, socket => this.#receive(socket));
     this.#server.maxConnections = options.connectionsMax;
     this.#server.on('drop', data => {
-      const limit = `${options.connectionsMax} connections are open already`;
+      const limit = `the limit of ${options.connectionsMax} connections is reached`;
       options.refused(data?.remoteAddress ?? 'somebody', limit);
     });
   }
 
-  /** Listens. Throws a StartupError with one sentence when it cannot. */
+  /** Starts listening. Throws a StartupError on failure. */
   static async open(endpoint: Endpoint, options: DoorOptions): Promise<Door> {
     const door = new Door(options);
     await listenPatiently(endpoint, () => door.#listen(endpoint), options);
     return door;
   }
 
-  /** Nobody comes in any more; who is in may stay. */
+  /** Stops accepting connections. Admitted connections stay open. */
   close(): void {
     this.#server.close();
     for (const socket of this.#strangers) socket.destroy();
@@ -66,7 +66,7 @@ export class Door {
       refused(address, reason);
     };
     const timer = setTimeout(
-      () => turnAway('connected, and said nothing that this port understands'),
+      () => turnAway('timed out waiting for the HTTP/2 preface'),
       greetingMs,
     );
     const gone = (): void => {
@@ -77,7 +77,7 @@ export class Door {
       const greeting: Buffer | null = socket.read(preface.length);
       if (greeting === null) return;
       if (!greeting.equals(preface)) {
-        turnAway('speaks another protocol than gRPC without encryption');
+        turnAway('unsupported protocol: expected gRPC without TLS');
         return;
       }
       forget();

@@ -6,16 +6,16 @@ import type { ProtoGrpcType as ClientPackage } from '../generated/client.ts';
 import type { ProtoGrpcType as ExercisePackage } from '../generated/exercise.ts';
 import type { ProtoGrpcType as ServerPackage } from '../generated/server.ts';
 
-// The library would print its own lines between ours; whatever fails is told to us anyway.
+// Keep grpc-js output out of our log. Its failures reach us as errors anyway.
 setLogVerbosity(logVerbosity.NONE);
 
 /**
- * How messages come out of the decoder. 64-bit numbers become doubles: what a double cannot hold
- * comes out above `Number.MAX_SAFE_INTEGER`, and whoever reads it refuses it.
+ * Decoder options. 64-bit integers become doubles; values that lose precision exceed
+ * `Number.MAX_SAFE_INTEGER` and fail validation.
  */
 const loaderOptions = { longs: Number, enums: String, defaults: true, oneofs: true };
 
-// Read as one: what reflection tells of a package would be that of its first file otherwise.
+// Load the files together, or reflection would describe only the first file of each package.
 const files = ['server.proto', 'client.proto', 'exercise.proto'];
 const definition = loadSync(files, {
   ...loaderOptions,
@@ -29,8 +29,8 @@ export const { ServerToServer, ClientToServer } = gossipraft;
 export const { Raft } = raft;
 
 /**
- * What a server answers, for whoever asks it by reflection. Every message bears the descriptors of
- * all files that it was read with: one of them is enough, and all would be decoded at each start.
+ * The descriptors for gRPC reflection. Each message type carries the descriptors of all loaded
+ * files, so passing only one avoids decoding them repeatedly at startup.
  */
 export const describedFiles: PackageDefinition = Object.fromEntries(
   Object.entries(definition)

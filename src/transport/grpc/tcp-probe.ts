@@ -1,14 +1,14 @@
 import { connect } from 'node:net';
 import { type Endpoint, hostName } from '../../common/addresses.ts';
 
-/** What a machine makes of a new connection. */
+/** The result of a TCP connection attempt. */
 export type Knock =
   | 'open'
-  /** No process listens there. */
+  /** No process listens on the port. */
   | 'refused'
-  /** Nothing came back in time: the way is cut. A program that is stopped still listens. */
+  /** The attempt timed out, which suggests a partition. A paused process would still accept it. */
   | 'silent'
-  /** The system knows of no way there. */
+  /** The attempt failed for another reason, such as no route to the host. */
   | 'unreachable';
 
 const usualPatienceMs = 1000;

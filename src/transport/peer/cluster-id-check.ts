@@ -6,17 +6,17 @@ import { readEnvelope } from '../wire/gossip.ts';
 import { MalformedMessage, present } from '../wire/validate.ts';
 
 export type Gatekeeper = {
-  /** A fresh server takes the identity of the cluster that it joins. */
+  /** Returns this server's cluster, which changes when a fresh server joins one. */
   readonly cluster: () => ClusterReference;
   readonly self: NodeId;
-  /** By name and by data directory. */
+  /** Whether the server is a member, by ID and data directory. */
   readonly isMember: (server: Pick<Identity, 'id' | 'directoryId'>) => boolean;
 };
 
-/** With a refusal: the cluster of the server that refuses. */
+/** The gRPC metadata key under which a server sends its cluster ID when it rejects a call. */
 export const clusterIdKey = 'cluster-id';
 
-/** A message of another cluster. Nothing of it was read but who sent it. */
+/** Thrown for a message from another cluster. Only the sender's identity has been read. */
 export class ForeignMessage extends MalformedMessage {
   readonly server: NodeId;
   readonly clusterId: ClusterId;
@@ -29,9 +29,9 @@ export class ForeignMessage extends MalformedMessage {
 }
 
 /**
- * Looks at who sends a message to whom before anything else of it is read. Throws a
- * MalformedMessage with the reason when it is not for us. Who is no member is let in: the protocol
- * tells it so, and listens to nothing that it says.
+ * Checks a message's cluster and recipient, then decodes it. Throws a MalformedMessage if it is not
+ * for this server. Non-members are admitted, so that the consensus core can send them the
+ * configuration.
  */
 export function admit(
   gatekeeper: Gatekeeper,
@@ -51,7 +51,7 @@ export function admitEnvelope(
   demandSameCluster(cluster(), envelope);
   if (envelope.to !== self) {
     const sender = inQuotes(envelope.from);
-    throw new MalformedMessage(`${sender} wants to reach another server; the ports are mixed up`);
+    throw new MalformedMessage(`${sender} addressed its message to another server; check the configured ports`);
   }
   return envelope;
 }
@@ -74,5 +74,5 @@ function demandSameCluster(own: ClusterReference, envelope: WireEnvelope): void 
   );
 }
 
-/** Whatever a stranger says of itself, in quotes, on one line and not too long. */
+/** Truncates, escapes and quotes untrusted text for a log line. */
 const inQuotes = (text: string): string => JSON.stringify(text.slice(0, 64));

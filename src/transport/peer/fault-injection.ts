@@ -1,25 +1,25 @@
 import type { Message } from '../../consensus/state/types.ts';
 import type { Transport } from './transport.ts';
 
-/** Misfortune that somebody wants, to see a cluster live with it, or to measure what it costs. */
+/** Network faults to inject, for demonstrations and benchmarks. */
 export type Troubles = {
-  /** Of ten messages one is lost, and one comes late. */
+  /** Drops 10% of the messages and delays another 10%. */
   readonly hasBadLinks: boolean;
-  /** Whoever leads falls silent again and again, for long enough to be replaced. */
+  /** Periodically drops all of the leader's messages for long enough to cause an election. */
   readonly hasMoreElections: boolean;
 };
 
-/** Messages that never left, and those that left late. */
+/** The numbers of messages dropped and delayed by fault injection. */
 export type TroubleCounts = { dropped: number; delayed: number };
 
 const lossShare = 0.1;
 const delayShare = 0.1;
 const delayMs = 75;
-/** A leader speaks for so long, and is silent for the rest of the time. */
+/** How long a leader sends normally before it is silenced. */
 const speakingMs = 4000;
 const silentElectionTimeouts = 3;
 
-/** Breaks no promise that a transport gives: a message may be lost, or be overtaken. */
+/** Wraps a transport to drop and delay messages, both of which the Transport contract allows. */
 export function troubledTransport(
   transport: Transport,
   { hasBadLinks, hasMoreElections }: Troubles,

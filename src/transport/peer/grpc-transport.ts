@@ -7,14 +7,17 @@ import { isRequest, PeerLink } from './peer-link.ts';
 import type { Transport, TransportListener } from './transport.ts';
 
 export type GrpcTransportOptions = Gatekeeper & {
-  /** A link on which nothing comes back for this long is opened anew. */
+  /** A link that receives nothing for this long is reconnected. */
   readonly silenceMs: number;
   readonly listener: TransportListener;
-  /** Serves a snapshot; no message of the protocol. */
+  /** Handles FetchSnapshot calls, which bypass the consensus core. */
   readonly fetchSnapshot: ServeSnapshot;
 };
 
-/** Messages between servers: requests on our links, answers on the streams of the peers. */
+/**
+ * Creates the peer transport. Requests use our outbound links; replies use the streams that peers
+ * opened.
+ */
 export function createGrpcTransport(options: GrpcTransportOptions): {
   readonly transport: Transport;
   readonly service: GrpcService;

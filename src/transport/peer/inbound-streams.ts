@@ -18,12 +18,14 @@ import {
 import { PullAnswers } from './pull-replies.ts';
 import type { TransportListener } from './transport.ts';
 
-/** Answers that may wait for a slow peer; what comes beyond is lost, and news soon enough. */
+/**
+ * The maximum replies buffered for a slow peer. Further ones are dropped; gossip repairs the loss.
+ */
 const backlogMaxMessages = 64;
-/** Votes that wait for an answer, per candidate. */
+/** The maximum unanswered RequestVote calls per candidate. */
 const waitingVotesMax = 16;
 
-/** Serves a snapshot to whom the gatekeeper has let in. */
+/** Serves a snapshot to a caller whose envelope has been validated. */
 export type ServeSnapshot = (
   call: Parameters<ServerToServerHandlers['FetchSnapshot']>[0],
   envelope: Envelope,
@@ -31,7 +33,7 @@ export type ServeSnapshot = (
 
 type VoteCall = Parameters<ServerToServerHandlers['RequestVote']>[0];
 type Kind = 'heartbeat' | 'pull' | 'update';
-/** The half of a stream that takes our answers. */
+/** The writable side of an inbound stream. */
 type Answers = Pick<
   ServerDuplexStream<object, object>,
   'write' | 'end' | 'cancelled' | 'writableEnded' | 'writableLength'
@@ -39,12 +41,12 @@ type Answers = Pick<
 type Inbound = {
   readonly directoryId: DirectoryId;
   readonly streams: Map<Kind, Answers>;
-  /** What goes out on the stream of the kind `pull`. */
+  /** The send queue of the `pull` stream. */
   pullAnswers: PullAnswers | undefined;
   readonly votes: sendUnaryData<RequestVoteReply>[];
 };
 
-/** The streams that peers have opened to us: requests come in on them, answers go back. */
+/** Manages the streams that peers open to this server: receives requests and sends the replies. */
 export class InboundStreams {
   readonly #gatekeeper: Gatekeeper;
   readonly #listener: TransportListener;
@@ -57,7 +59,7 @@ export class InboundStreams {
     this.#fetchSnapshot = fetchSnapshot;
   }
 
-  /** The implementation of the service. */
+  /** Returns the handlers of the ServerToServer gRPC service. */
   handlers(): ServerToServerHandlers {
     return {
       Heartbeat: call =>
@@ -80,15 +82,15 @@ export class InboundStreams {
           callback(this.#denied(message));
           return;
         }
-        // Who is no member gets no vote; nothing is kept for it to wait for.
+        // The core never replies to a non-member's vote request, so do not keep the call open.
         if (this.#isMember(message.envelope)) this.#queueVote(message.envelope, call, callback);
-        else callback(this.#denied(`${message.envelope.from} is no member`));
+        else callback(this.#denied(`${message.envelope.from} is not a member`));
         this.#listener.received(message);
       },
     };
   }
 
-  /** Sends an answer on the stream of its request; without one it is lost. */
+  /** Sends a reply on the stream of its request. Drops it if that stream has closed. */
   reply({ envelope, body }: Message): void {
     const inbound = this.#peers.get(envelope.to);
     if (inbound === undefined) return;
@@ -129,11 +131,11 @@ export class InboundStreams {
         return;
       }
       const sender = message.envelope;
-      // What is kept of a stream's sender goes with the stream: of one, not of all it has named.
+      // Allow one sender per stream. Closing it cleans up only that sender, so others would leak.
       const isAnother = from !== undefined && from !== sender.from;
       from ??= sender.from;
       const problem = isAnother
-        ? `this stream is of ${from}, not of ${sender.from}`
+        ? `this stream belongs to ${from}, not to ${sender.from}`
         : this.#adopt(sender, kind, call);
       if (problem !== undefined) {
         call.emit('error', this.#denied(problem));
@@ -158,7 +160,10 @@ export class InboundStreams {
     return this.#unlessRefused(address, () => admit(this.#gatekeeper, envelope, readBody));
   }
 
-  /** What the gatekeeper lets in; or why it does not, which is told. */
+  /**
+   * Returns the result of `validate`. If it rejects the message, notifies the listener and returns
+   * the reason.
+   */
   #unlessRefused<T>(address: string, look: () => T): T | string {
     try {
       return look();
@@ -172,7 +177,10 @@ export class InboundStreams {
     }
   }
 
-  /** Says who refuses: the other one has looked for a server of its own here. */
+  /**
+   * Builds a PERMISSION_DENIED error with our cluster ID, so that the caller can detect a wrong
+   * address.
+   */
   #denied(details: string): { code: status; details: string; metadata: Metadata } {
     const metadata = new Metadata();
     const { clusterId } = this.#gatekeeper.cluster();
@@ -188,7 +196,9 @@ export class InboundStreams {
     else this.#fetchSnapshot(call, envelope);
   }
 
-  /** What there is of a peer; with another data directory it is another server, and begins anew. */
+  /**
+   * Returns the sender's inbound state, replacing any that belongs to a different data directory.
+   */
   #of({ from, fromDirectoryId: directoryId }: Envelope): Inbound {
     const known = this.#peers.get(from);
     if (known?.directoryId === directoryId) return known;
@@ -199,12 +209,13 @@ export class InboundStreams {
   }
 
   /**
-   * The newest stream of a peer is the one that lives; an older one may be half dead. But nobody
-   * takes over the streams of a member who only has its name: the problem is returned.
+   * Makes `call` the sender's current stream and ends the previous one, which may be half-open.
+   * Returns an error message instead if a non-member would take over the streams of a member with
+   * the same ID.
    */
   #adopt(sender: Envelope, kind: Kind, call: Answers): string | undefined {
     if (this.#isMembersName(sender)) {
-      return `${sender.from} is connected with another data directory, which is the member's`;
+      return `member ${sender.from} is already connected with another data directory`;
     }
     const inbound = this.#of(sender);
     const older = inbound.streams.get(kind);
@@ -215,7 +226,7 @@ export class InboundStreams {
     return undefined;
   }
 
-  /** Is a member of that name connected, and is this another server? */
+  /** Whether the sender is a non-member that uses the ID of a connected member. */
   #isMembersName({ from, fromDirectoryId }: Envelope): boolean {
     const known = this.#peers.get(from);
     if (known === undefined || known.directoryId === fromDirectoryId) return false;
@@ -235,7 +246,10 @@ export class InboundStreams {
     this.#dropIfGone(peer, inbound);
   }
 
-  /** Anybody may knock; nothing is kept of those who have gone. */
+  /**
+   * Deletes a sender's state once it has no open calls. Any client can connect, so it must not
+   * accumulate.
+   */
   #dropIfGone(peer: NodeId, inbound: Inbound): void {
     const isGone = inbound.streams.size === 0 && inbound.votes.length === 0;
     if (isGone && this.#peers.get(peer) === inbound) this.#peers.delete(peer);
@@ -249,14 +263,15 @@ export class InboundStreams {
     const inbound = this.#of(candidate);
     const { votes } = inbound;
     votes.push(callback);
-    // Who is fresh answers no candidate; its first answer must not go to one that has given up.
+    // A fresh server leaves vote requests unanswered. Remove cancelled calls, or they would consume
+    // later replies.
     call.on('cancelled', () => {
       const place = votes.indexOf(callback);
       if (place >= 0) votes.splice(place, 1);
       this.#dropIfGone(candidate.from, inbound);
     });
     if (votes.length > waitingVotesMax) {
-      votes.shift()?.({ code: status.ABORTED, details: 'a newer request took its place' });
+      votes.shift()?.({ code: status.ABORTED, details: 'superseded by a newer vote request' });
     }
   }
 }

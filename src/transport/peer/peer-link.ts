@@ -21,17 +21,17 @@ import { admit, clusterIdKey, ForeignMessage, type Gatekeeper } from './cluster-
 import { HealWatch } from './reconnect-probe.ts';
 import type { TransportListener } from './transport.ts';
 
-/** Messages that may wait for a slow peer, of one kind; what comes beyond is dropped. */
+/** The maximum messages buffered per stream for a slow peer. Further ones are dropped. */
 const backlogMaxMessages = 64;
 const retryDelayMs = 100;
-/** A peer that refuses us will not change its mind at once. */
+/** The reconnect delay after the peer rejected us, since a quick retry would fail too. */
 const refusedDelayMs = 5000;
 const voteDeadlineMs = 2000;
 
 type Stream = Pick<ClientDuplexStream<object, object>, 'write' | 'writableLength' | 'cancel'>;
 type Streams = { heartbeat: Stream; pull: Stream; update: Stream };
 
-/** Requests that have no answer are lost; an answer travels on the stream of its request. */
+/** The message types sent on an outbound link. Replies return on the stream of their request. */
 type Outgoing = Extract<
   Message['body'],
   { type: 'heartbeat' | 'requestVote' | 'pullEntries' | 'updatePosition' }
@@ -44,13 +44,12 @@ export const isRequest = (body: Message['body']): body is Outgoing =>
   body.type === 'updatePosition';
 
 /**
- * The way to one peer: a long-lived stream for each kind of request, opened again whenever they
- * break. Entries come on a connection of their own, so that heartbeats never wait behind them. A
- * link that stays silent although we speak is torn down: after a cut, TCP alone would try again
- * only minutes later.
+ * The outbound link to one peer: a long-lived stream per request type, reopened on failure. Entries
+ * use a separate connection, so that they never delay heartbeats. A link that stays silent is
+ * reconnected, because TCP can take minutes to recover after a partition.
  */
 export class PeerLink {
-  /** Where it is to be found, and where it was before: it may not have moved yet. */
+  /** The peer's current address, then its previous one, in case it has not moved yet. */
   #places: readonly PeerAddress[];
   #attempts = 0;
   readonly #gatekeeper: Gatekeeper;
@@ -87,7 +86,10 @@ export class PeerLink {
     return this.#place.id;
   }
 
-  /** A connection that lives goes on; the next one tries the new address, then the one before. */
+  /**
+   * Changes the peer's address. An open connection stays; reconnects try the new address, then the
+   * old one.
+   */
   moveTo(peer: PeerAddress): void {
     const [current] = this.#places;
     if (current === undefined || addressOf(current) === addressOf(peer)) return;
@@ -130,7 +132,7 @@ export class PeerLink {
     const waiting = new Metadata({ waitForReady: true });
     const heartbeat = client.heartbeat(waiting);
     this.#follow(heartbeat, client, readHeartbeatReply);
-    // The peer sends its headers at once, so that an idle stream is known to be open.
+    // The peer sends its headers immediately, which confirms that the stream is open.
     heartbeat.once('metadata', () => {
       if (this.#client === client) this.#connected(client, heartbeat);
     });
@@ -154,7 +156,10 @@ export class PeerLink {
     this.#listener.connected(this.peer);
   }
 
-  /** Any broken stream ends the whole connection: half a link would confuse both sides. */
+  /**
+   * Receives the stream's replies. If any stream fails, the entire link reconnects, so that it is
+   * never partly open.
+   */
   #follow<Reply extends { envelope: WireEnvelope | null }>(
     call: ClientDuplexStream<object, Reply>,
     client: ServerToServerClient,
@@ -179,7 +184,7 @@ export class PeerLink {
     const wasConnected = this.#isConnected;
     this.#tearDown();
     if (this.#isClosed) return;
-    // Who has moved is where it was last; the place before is asked when nobody is there.
+    // After a disconnect, try the newest address first. After a failed attempt, try the other one.
     this.#attempts = wasConnected ? 0 : this.#attempts + 1;
     this.#timer ??= setTimeout(
       () => {
@@ -191,7 +196,10 @@ export class PeerLink {
     );
   }
 
-  /** Nobody else says it: gRPC tries again and again, whatever the reason. */
+  /**
+   * Probes whether the peer refuses connections. gRPC retries without reporting why an attempt
+   * failed.
+   */
   #seeWhetherItLives(): void {
     const [place = this.#place] = this.#places;
     const client = this.#client;
@@ -201,12 +209,14 @@ export class PeerLink {
     });
   }
 
-  /** One of ours that does not know us any more, or a server of another cluster. */
+  /**
+   * Reports that the peer rejected us, distinguishing a server of another cluster from one of ours.
+   */
   #refused({ details, metadata }: ServiceError): void {
     const [clusterId] = metadata.get(clusterIdKey);
     const own = this.#gatekeeper.cluster().clusterId;
     if (typeof clusterId !== 'string' || own === undefined || clusterId === own) {
-      this.#listener.refused(`${this.peer} refuses us`, details);
+      this.#listener.refused(`${this.peer} rejected the connection`, details);
     } else this.#foreign(clusterId as ClusterId);
   }
 
@@ -222,14 +232,14 @@ export class PeerLink {
     this.#isConnected = false;
     this.#streams = undefined;
     this.#client = undefined;
-    // Streams that are open end with the next ping, seconds later. To cancel them here, while the
-    // library tells us that one has ended, has made Node.js 20 abort (`std::bad_alloc`).
+    // Open streams end at the next keepalive ping. Do not cancel them here: cancelling from within
+    // a stream's end callback can abort Node.js 20 (`std::bad_alloc`).
     client?.close();
     this.#pullClient?.close();
     if (wasConnected) this.#listener.disconnected(this.peer);
   }
 
-  /** Starts the time anew after which a silent link is given up. */
+  /** Restarts the timer that reconnects a silent link. */
   #guard(): void {
     clearTimeout(this.#watchdog);
     this.#watchdog = setTimeout(() => this.#broken(undefined), this.#silenceMs);

@@ -12,23 +12,26 @@ type PullAnswer = {
   readonly sizeBytes: number;
 };
 
-/** Bytes that may wait for a slow puller: more than its window, so that only a dead one loses. */
+/**
+ * The maximum bytes queued for a puller. It exceeds the flow-control window, so only a dead puller
+ * loses replies.
+ */
 const backlogMaxBytes = 32 * mebibyte;
-/** Handed to the connection at a time: enough to keep it busy. */
+/** The maximum bytes handed to the connection at once: just enough to keep it busy. */
 const underWayMaxBytes = 2 * pieceMaxBytes;
 const messageOverheadBytes = 512;
 
 /**
- * The answers to one puller, in order and in pieces. Only a little is handed over at a time: what
- * still waits when the puller begins anew is not sent at all, and no entry, however large, is
- * encoded in one go.
+ * The ordered queue of replies to one puller. It writes a few chunks at a time, so that queued
+ * replies can be discarded when the puller opens a new stream, and a large entry is never encoded
+ * all at once.
  */
 export class PullAnswers {
   readonly #writer: CountedWriter<WireReply>;
   #pullId = 0;
   #waiting: PullAnswer[] = [];
   #waitingBytes = 0;
-  /** What is left of the answer that is being sent. */
+  /** The remaining chunks of the reply being sent. */
   #parts: Iterator<WireReply> | undefined;
 
   constructor(stream: MessageStream<WireReply>) {
@@ -44,7 +47,7 @@ export class PullAnswers {
     this.#pump();
   }
 
-  /** The puller has opened another stream: it has no use for the rest of the one before. */
+  /** Discards the queued replies because the puller has opened a new stream. */
   #beginAnew(pullId: number): void {
     this.#pullId = pullId;
     this.#waiting = [];

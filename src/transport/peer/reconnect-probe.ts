@@ -3,16 +3,16 @@ import { knock } from '../grpc/tcp-probe.ts';
 
 type HealWatchOptions = {
   readonly place: () => Endpoint;
-  /** A link on which nothing has come for so long may be cut. */
+  /** How long the link must be silent before probing starts. */
   readonly silentAfterMs: number;
   readonly healed: () => void;
   readonly knock?: typeof knock;
 };
 
 /**
- * Notices that a link that was cut is whole again. TCP repeats what was lost after 0.2, 0.4, 0.8 s
- * and so on, and asks for a new connection after 1, 3 and 7 s: servers would find each other again
- * only seconds after they could. Whoever is merely slow is not disturbed: its machine answers.
+ * Detects the end of a network partition with TCP probes. TCP retransmits after 0.2, 0.4, 0.8 s and
+ * so on, and retries a connect after 1, 3 and 7 s, so servers would otherwise reconnect seconds
+ * late. A peer that is only slow accepts every probe and is not reconnected.
  */
 export class HealWatch {
   readonly #options: HealWatchOptions;
@@ -26,7 +26,7 @@ export class HealWatch {
     this.#timer = setInterval(() => void this.#look(), options.silentAfterMs / 2);
   }
 
-  /** Something has come over the link. */
+  /** Records that a message arrived on the link. */
   heard(): void {
     this.#heardAtMs = performance.now();
     this.#isCut = false;

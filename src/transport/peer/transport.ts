@@ -3,39 +3,41 @@ import type { ClusterId, NodeId } from '../../common/types.ts';
 import type { Message } from '../../consensus/state/types.ts';
 
 /**
- * Brings messages to peers.
+ * Delivers messages to peers.
  *
- * Contract: a message may be lost, repeated or overtaken; it is never altered, and never delivered
- * to another server. `send` does not throw and does not wait; a slow or dead peer costs a bounded
- * amount of memory.
+ * A message may be lost, duplicated or reordered, but is never altered or delivered to the wrong
+ * server. `send` neither throws nor blocks. A slow or dead peer uses a bounded amount of memory.
  */
 export type Transport = {
   send(message: Message): void;
-  /** From now on these are the peers; links to others are closed. */
+  /** Replaces the set of peers and closes the links to all others. */
   follow(peers: readonly PeerAddress[]): void;
-  /** Peers to which there is a connection now. */
+  /** Returns the peers that are currently connected. */
   connectedPeers(): readonly NodeId[];
   close(): Promise<void>;
 };
 
 export type TransportListener = {
   received(message: Message): void;
-  /** A connection to the peer was made (again): what was sent before may be lost. */
+  /** Called on every new connection to the peer. Earlier messages may have been lost. */
   connected(peer: NodeId): void;
   disconnected(peer: NodeId): void;
-  /** The connection to the peer is gone, and its machine refuses a new one: no process is there. */
+  /**
+   * Called when a disconnected peer refuses a new connection, which suggests that its process has
+   * exited.
+   */
   connectionRefused(peer: NodeId): void;
-  /** A server of another cluster was met; nothing that it sent was used. */
+  /** Called on contact with a server of another cluster. Its message has been dropped. */
   foreign(foreigner: Foreigner): void;
-  /** Somebody sent what no server of this cluster would send; nothing of it was used. */
+  /** Called when an invalid message is dropped or a peer rejects our connection. */
   refused(address: string, reason: string): void;
 };
 
-/** A server of another cluster that has our address, or is found where one of ours should be. */
+/** A server of another cluster that connected to us or that listens at a peer's address. */
 export type Foreigner = {
   readonly server: NodeId;
   readonly clusterId: ClusterId;
   readonly address: string;
-  /** It was met where we looked for a server of ours. */
+  /** True if we connected to the server, false if it connected to us. */
   readonly isAnswer: boolean;
 };

@@ -4,7 +4,7 @@ import type {
 } from '../generated/gossipraft/BackupPiece.ts';
 import { count, MalformedMessage } from './validate.ts';
 
-/* Pieces of a backup, in our words and the wire's. */
+/* Converts backup chunks to and from their protobuf form. */
 
 type BackupPieceFields = {
   readonly kind: 'record' | 'batch';
@@ -41,5 +41,5 @@ export function readPiece({
 function readKind(kind: WirePieceRead['kind']): BackupPieceFields['kind'] {
   if (kind === kindNames.record) return 'record';
   if (kind === kindNames.batch) return 'batch';
-  throw new MalformedMessage(`kind is ${kind}, which is unknown`);
+  throw new MalformedMessage(`unknown backup chunk kind ${kind}`);
 }

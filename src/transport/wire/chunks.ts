@@ -3,21 +3,24 @@ import type { Piece__Output as WirePiece } from '../generated/gossipraft/Piece.t
 import { count, MalformedMessage } from './validate.ts';
 
 /*
- * What is too large for one message comes in pieces: a message is encoded, sent and read in one go,
- * and what is urgent waits for it meanwhile.
+ * Splits large payloads into chunks. Each gRPC message is encoded, sent and decoded as a unit, so a
+ * large one would delay urgent messages.
  */
 
-/** Bytes of one message, besides its envelope. */
+/** The maximum payload of one message, excluding its envelope. */
 export const pieceMaxBytes = 256 * 1024;
-/** Of all parts but the last: many tiny ones would cost far more than their bytes. */
+/**
+ * The minimum size of every chunk but the last. Tiny chunks would use far more memory than their
+ * size.
+ */
 const pieceMinBytes = 16 * 1024;
-/** No entry is larger: what the gateway takes is half of it at most. */
+/** The maximum size of a reassembled payload. The gateway accepts at most half of this. */
 export const wholeMaxBytes = 32 * mebibyte;
 
 export type Piece = { readonly offset: number; readonly totalBytes: number };
 export type Part = { readonly bytes: Uint8Array; readonly piece: Piece };
 
-/** The parts of something large, in order. */
+/** Splits a payload into chunks, in order. */
 export function* partsOf(whole: Uint8Array): Generator<Part> {
   const totalBytes = whole.length;
   for (let offset = 0; offset < totalBytes; offset += pieceMaxBytes) {
@@ -26,15 +29,18 @@ export function* partsOf(whole: Uint8Array): Generator<Part> {
   }
 }
 
-/** What all who send us parts may keep in our memory together. */
+/** A memory budget for incomplete payloads, shared by all senders. */
 export type Room = { usedBytes: number; readonly maxBytes: number };
 
-/** Nothing is wrong with the part: it may come again when others are done. */
+/**
+ * Thrown when the reassembly budget is exhausted. The chunk is valid and the sender can retry
+ * later.
+ */
 export class NoRoomForParts extends MalformedMessage {}
 
 /**
- * Puts parts together again. Takes memory only for what has come, never for what was announced; a
- * part that does not continue the ones before is refused, unless it is the first of another whole.
+ * Reassembles a chunked payload. Memory is used only for the bytes received, never for the
+ * announced size. A chunk must either continue the current payload or start a new one.
  */
 export class Assembly {
   readonly #room: Room;
@@ -47,13 +53,16 @@ export class Assembly {
     this.#room = room;
   }
 
-  /** The whole with the name, once its last part is there. Throws a MalformedMessage. */
+  /**
+   * Adds a chunk of the payload `name`, and returns the payload once it is complete. Throws a
+   * MalformedMessage for an invalid chunk.
+   */
   take(name: string, bytes: Uint8Array, wire: WirePiece): Uint8Array | undefined {
     const offset = count(wire.offset, 'piece.offset');
     const totalBytes = count(wire.totalBytes, 'piece.totalBytes');
     if (offset === 0) this.drop();
     else if (name !== this.#name || totalBytes !== this.#totalBytes || offset !== this.#bytes) {
-      throw new MalformedMessage(`a part at byte ${offset} does not follow what came before`);
+      throw new MalformedMessage(`the chunk at byte ${offset} does not follow the previous chunk`);
     }
     this.#check(bytes, offset, totalBytes);
     this.#name = name;
@@ -67,12 +76,12 @@ export class Assembly {
     return whole;
   }
 
-  /** For more parts. */
+  /** Whether an incomplete payload is waiting for more chunks. */
   get isWaiting(): boolean {
     return this.#bytes > 0;
   }
 
-  /** Forgets the parts: the rest will not come. */
+  /** Discards the incomplete payload and releases its memory. */
   drop(): void {
     this.#room.usedBytes -= this.#bytes;
     this.#parts = [];
@@ -82,16 +91,16 @@ export class Assembly {
 
   #check({ length }: Uint8Array, offset: number, totalBytes: number): void {
     if (totalBytes > wholeMaxBytes) {
-      throw new MalformedMessage(`${totalBytes} bytes in parts are more than ${wholeMaxBytes}`);
+      throw new MalformedMessage(`a chunked payload of ${totalBytes} bytes exceeds the limit of ${wholeMaxBytes}`);
     }
     const leastBytes = Math.max(1, Math.min(pieceMinBytes, totalBytes - offset));
     if (length < leastBytes || length > pieceMaxBytes || offset + length > totalBytes) {
-      throw new MalformedMessage(`a part of ${length} bytes at ${offset} of ${totalBytes}`);
+      throw new MalformedMessage(`invalid chunk size: ${length} bytes at offset ${offset} of ${totalBytes}`);
     }
     if (this.#room.usedBytes + length > this.#room.maxBytes) {
-      // It comes again from its beginning; others may have the room until then.
+      // The sender retries from the first chunk, so release the memory for other senders.
       this.drop();
-      throw new NoRoomForParts('too much that came in parts is not complete yet');
+      throw new NoRoomForParts('too many incomplete chunked payloads are buffered; retry later');
     }
   }
 }

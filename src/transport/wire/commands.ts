@@ -6,7 +6,7 @@ import type {
 import { type Assembly, partsOf, pieceMaxBytes } from './chunks.ts';
 import { MalformedMessage } from './validate.ts';
 
-/** Commands in messages of a bounded size: one that is too large for any comes in parts. */
+/** Encodes commands as one request, or a single oversized command as several chunks. */
 export function* writeCommands(
   request: Omit<WireRequest, 'commands' | 'piece'>,
   commands: readonly Uint8Array[],
@@ -21,7 +21,10 @@ export function* writeCommands(
   }
 }
 
-/** The commands of a message; undefined while parts are missing. Throws a MalformedMessage. */
+/**
+ * Returns a request's commands, or undefined while chunks are missing. Throws a MalformedMessage if
+ * it is invalid.
+ */
 export function readCommands(
   { requestId, commands, piece }: WireRequestRead,
   assembly: Assembly,
@@ -32,7 +35,7 @@ export function readCommands(
   }
   const [part] = commands;
   if (part === undefined || commands.length > 1) {
-    throw new MalformedMessage(`a part of a command came with ${commands.length} commands`);
+    throw new MalformedMessage(`a chunked request must have one command, got ${commands.length}`);
   }
   const whole = assembly.take(String(requestId), part, piece);
   return whole === undefined ? undefined : [whole];

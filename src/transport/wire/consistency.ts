@@ -7,7 +7,7 @@ const wireNames = {
   bounded: 'CONSISTENCY_BOUNDED',
   local: 'CONSISTENCY_LOCAL',
 } as const satisfies Record<string, WireConsistency>;
-/** How current an answer must be, and what it may rest on. */
+/** The consistency level of a read. */
 export type ConsistencyName = keyof typeof wireNames;
 
 const names = meanings(wireNames);
@@ -15,6 +15,6 @@ const names = meanings(wireNames);
 export const writeConsistency = (consistency: ConsistencyName): WireConsistency =>
   wireNames[consistency];
 
-/** Undefined for one that we do not know: it is never taken for the weakest. */
+/** Returns undefined for an unknown level, rather than falling back to a weaker one. */
 export const readConsistency = (wireName: string): ConsistencyName | undefined =>
   names.get(wireName);

@@ -5,11 +5,11 @@ import { type FieldReaders, FieldWriter, readFields, tagOf } from './proto-field
 import { count, duration, MalformedMessage, name, optionalName } from './validate.ts';
 
 /*
- * `Fact` of proto/gossip.proto. It is written once and relayed as it came: so what a later version
- * has added reaches those who understand it.
+ * The codec for `Fact` in proto/gossip.proto. A fact is encoded once and relayed byte for byte, so
+ * fields added by newer versions survive older relays.
  */
 
-/** In the order of their numbers on the wire; the first is none. */
+/** Roles indexed by their protobuf enum value; 0 is unspecified. */
 const roles: readonly (Role | undefined)[] = [
   ...[undefined, 'fresh', 'follower', 'preCandidate', 'candidate', 'leader'],
 ] as const;
@@ -69,21 +69,21 @@ function writeLog(fact: Fact): void {
   writer.float(28, fact.seenLeaseMs);
 }
 
-/** What is missing is undefined, also where no fact may be without it. */
+/** A partly decoded fact, in which even required fields may be undefined. */
 type Draft = { -readonly [Field in keyof Fact]: Fact[Field] | undefined };
-/** Parts that have no usual value. */
+/** The nested messages that have no default and must be present. */
 const parts = ['seen', 'durable', 'last', 'commit', 'configId', 'timing'] as const;
 
-/** Throws a MalformedMessage. */
+/** Decodes and validates a fact. Throws a MalformedMessage if it is invalid. */
 export function readFact(bytes: Uint8Array): Fact {
   const fact = read(bytes);
   name(fact.owner ?? '', 'fact.owner');
   name(fact.directoryId ?? '', 'fact.directoryId');
-  if (fact.role === undefined) throw new MalformedMessage('fact.role is none that is known');
+  if (fact.role === undefined) throw new MalformedMessage('fact.role is missing or unknown');
   for (const part of parts) {
     if (fact[part] === undefined) throw new MalformedMessage(`fact.${part} is missing`);
   }
-  // The message that it came in may be large, and is not to be kept for it.
+  // Copy the bytes, so that the fact does not retain the possibly large enclosing message.
   written.set(fact as Fact, Buffer.from(bytes));
   return fact as Fact;
 }
@@ -97,7 +97,7 @@ function read(bytes: Uint8Array): Draft {
   }
 }
 
-/** With all fields, and always in this order: V8 reads such objects fast. */
+/** Initializes all fields in a fixed order, so that V8 gives every fact the same hidden class. */
 const blankFact = (): Draft => ({
   owner: undefined,
   directoryId: undefined,
@@ -144,7 +144,7 @@ const countReaders: FieldReaders<Counts> = {
   },
 };
 
-/** A message of two whole numbers. */
+/** Reads a nested message with two integer fields. */
 function countsIn(value: ByteReader, field: string): Counts {
   const counts = readFields(value, value.count(), countReaders, { first: 0, second: 0 });
   count(counts.first, field);
@@ -170,10 +170,12 @@ const timeReaders: FieldReaders<Times> = {
   },
 };
 
-/** A server that hears of a lease owes it, also after a restart: it must not be owed for ever. */
+/**
+ * Validates a lease duration. Servers honour a lease even across restarts, so it must be bounded.
+ */
 function lease(value: number, field: string): number {
   if (duration(value, field) <= leaseMaxMs) return value;
-  throw new MalformedMessage(`${field} is ${value}, more than an hour`);
+  throw new MalformedMessage(`${field} is ${value}, more than an hour (the maximum lease)`);
 }
 
 const nameIn = <T extends string>(value: ByteReader, field: string): T | undefined =>
@@ -286,7 +288,7 @@ const readers: FieldReaders<Draft> = {
   },
   [tagOf(32, 'bytes')]: (value, fact) => {
     const sizeBytes = value.count();
-    if (sizeBytes > noteMaxBytes) throw new MalformedMessage(`fact.note has ${sizeBytes} bytes`);
+    if (sizeBytes > noteMaxBytes) throw new MalformedMessage(`fact.note has ${sizeBytes} bytes; the limit is ${noteMaxBytes}`);
     fact.note = value.latin1(sizeBytes);
   },
   [tagOf(33, 'count')]: (value, fact) => {

@@ -24,9 +24,11 @@ import type { Position__Output as WirePosition } from '../generated/gossipraft/P
 import { readFact, writeFact } from './fact.ts';
 import { count, duration, name, optionalName, present, written } from './validate.ts';
 
-/* Between the core's words and the wire's, both ways. What comes from the wire is checked whole. */
+/*
+ * Converts envelopes and gossip to and from their protobuf form, validating every received field.
+ */
 
-/** Leaves out what is undefined: the encoder takes no undefined fields. */
+/** Returns `{ [key]: value }`, or `{}` for undefined, which the generated types do not allow. */
 const given = <Key extends string, T>(key: Key, value: T | undefined): { [K in Key]?: T } =>
   (value === undefined ? {} : { [key]: value }) as { [K in Key]?: T };
 

@@ -29,7 +29,7 @@ export function readMemberChange(wire: WireChangeRead): MemberChange {
   }
   if (wire.change === 'remove' && wire.remove === true) return { type: 'remove', id };
   if (wire.change !== 'replaceDirectoryId') {
-    throw new MalformedMessage(`${id}: there is no such change of a member`);
+    throw new MalformedMessage(`${id}: unknown type of membership change`);
   }
   const directoryId = name<MemberDirectory>(wire.replaceDirectoryId ?? '', 'replaceDirectoryId');
   return { type: 'replace', id, directoryId };

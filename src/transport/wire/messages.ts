@@ -27,7 +27,7 @@ import { type Assembly, type Piece, partsOf, pieceMaxBytes } from './chunks.ts';
 import { readPosition } from './gossip.ts';
 import { count, duration, MalformedMessage, meanings, name, present } from './validate.ts';
 
-/* The bodies that have more to say than their envelope. */
+/* Converts heartbeat and pull messages to and from their protobuf form. */
 
 const reasonNames = {
   diverged: 'PULL_REFUSED_REASON_DIVERGED',
@@ -66,14 +66,14 @@ const writeEntry = ({ index, term, wallMs, kind, payload }: Entry): WireEntryWri
   term,
   wallMs,
   kind: kind === 'noop' ? 'ENTRY_KIND_NOOP' : 'ENTRY_KIND_COMMAND',
-  // A view, not a copy: the encoder takes Buffers.
+  // The encoder requires a Buffer. This creates a view, not a copy.
   payload: asBuffer(payload),
 });
 
 function readEntry(wire: WireEntry): Entry {
   const { kind } = wire;
   if (kind !== 'ENTRY_KIND_NOOP' && kind !== 'ENTRY_KIND_COMMAND') {
-    throw new MalformedMessage(`entry.kind is ${kind}`);
+    throw new MalformedMessage(`entry.kind is ${kind}, expected a no-op or a command`);
   }
   return {
     index: count(wire.index, 'entry.index'),
@@ -86,7 +86,7 @@ function readEntry(wire: WireEntry): Entry {
 
 type WrittenReply = Omit<WireReplyWritten, 'envelope'>;
 
-/** The answer in messages of a bounded size; each batch among them proves its own place. */
+/** Splits a pull reply into messages of bounded size. Each batch carries its own `prev`. */
 export function* writePullReply(body: PullBatch | PullRefused): Generator<WrittenReply> {
   if (body.type === 'pullRefused') {
     const { type: _, ...fields } = body;
@@ -105,7 +105,9 @@ export function* writePullReply(body: PullBatch | PullRefused): Generator<Writte
   }
 }
 
-/** Runs of entries that fit into one message; what fits into none stands alone. */
+/**
+ * Groups entries so that each group fits into one message. An oversized entry gets its own group.
+ */
 function* groupsOf(entries: readonly Entry[]): Generator<readonly Entry[]> {
   let begin = 0;
   do {
@@ -131,7 +133,9 @@ const writeBatch = (
   },
 });
 
-/** Reads the answers of one stream, in their order. */
+/**
+ * Decodes a pull reply. The replies of one stream must be passed in order, with the same assembler.
+ */
 export function readPullReply(wire: WireReply, assembly: Assembly): MessageBody {
   if (wire.reply === 'batch') return readBatch(present(wire.batch, 'batch'), assembly);
   if (wire.reply === 'refused') return readRefused(present(wire.refused, 'refused'));
@@ -147,7 +151,10 @@ const readBatch = (wire: WirePullBatch, assembly: Assembly): PullBatch => ({
   path: wire.path.map(id => name(id, 'path')),
 });
 
-/** None while an entry that comes in parts is not complete: but the source is known to live. */
+/**
+ * Returns no entries while a chunked entry is incomplete. The empty batch still shows that the
+ * source is alive.
+ */
 function readEntries({ pullId, entries, piece }: WirePullBatch, assembly: Assembly): Entry[] {
   const read = entries.map(readEntry);
   if (piece === null) {
@@ -156,7 +163,7 @@ function readEntries({ pullId, entries, piece }: WirePullBatch, assembly: Assemb
   }
   const [entry] = read;
   if (entry === undefined || read.length > 1) {
-    throw new MalformedMessage(`a part of an entry came with ${read.length} entries`);
+    throw new MalformedMessage(`a chunked batch must have one entry, got ${read.length}`);
   }
   const { payload, ...header } = entry;
   const whole = assembly.take(`${pullId} ${JSON.stringify(header)}`, payload, piece);
@@ -165,7 +172,7 @@ function readEntries({ pullId, entries, piece }: WirePullBatch, assembly: Assemb
 
 function readRefused(wire: WireRefused): PullRefused {
   const reason = reasons.get(wire.reason);
-  if (reason === undefined) throw new MalformedMessage(`reason is ${wire.reason}`);
+  if (reason === undefined) throw new MalformedMessage(`unknown pull refusal reason ${wire.reason}`);
   return {
     type: 'pullRefused',
     pullId: count(wire.pullId, 'pullId'),

@@ -2,16 +2,19 @@ import type { ByteReader } from '../../common/codec/byte-reader.ts';
 import { ByteWriter } from '../../common/codec/byte-writer.ts';
 
 /*
- * Fields of protobuf messages, by hand, for what is told many thousand times a second: a codec that
- * takes objects of any shape costs several times as much. The bytes are those of every other one.
+ * Low-level protobuf field encoding for messages sent thousands of times per second. It uses the
+ * standard wire format and is several times faster than the generic codec.
  */
 
-/** How the value of a field is written; it stands in the tag, behind the field's number. */
+/**
+ * Protobuf wire types: varint (`count`), 64-bit (`float`), length-delimited (`bytes`) and 32-bit
+ * (`short`).
+ */
 const kinds = { count: 0, float: 1, bytes: 2, short: 5 } as const;
 type Kind = keyof typeof kinds;
 export const tagOf = (field: number, kind: Kind): number => 8 * field + kinds[kind];
 
-/** What is 0, false or undefined is left out: for readers that is the same. */
+/** Writes protobuf fields, omitting default values (0, false and undefined). */
 export class FieldWriter {
   readonly #bytes = new ByteWriter();
 
@@ -37,7 +40,7 @@ export class FieldWriter {
     this.#bytes.utf8(value);
   }
 
-  /** Bytes that are kept as a text of characters below 256. */
+  /** Writes a `bytes` field from a Latin-1 string. */
   latin1(field: number, value: string | undefined): void {
     if (value === undefined) return;
     this.#bytes.count(tagOf(field, 'bytes'));
@@ -45,7 +48,7 @@ export class FieldWriter {
     this.#bytes.latin1(value);
   }
 
-  /** A message whose fields are these whole numbers. */
+  /** Writes a nested message with two integer fields. */
   counts(field: number, first: number, second: number): void {
     this.#bytes.count(tagOf(field, 'bytes'));
     this.#bytes.count(sizeOfCount(first) + sizeOfCount(second));
@@ -53,20 +56,20 @@ export class FieldWriter {
     this.count(2, second);
   }
 
-  /** A message whose fields are these numbers. */
+  /** Writes a nested message with one double field per value. */
   floats(field: number, values: readonly number[]): void {
     this.#bytes.count(tagOf(field, 'bytes'));
     this.#bytes.count(9 * values.filter(value => value !== 0).length);
     for (const [place, value] of values.entries()) this.float(place + 1, value);
   }
 
-  /** What was written; the writer begins anew. */
+  /** Returns the bytes written and resets the writer. */
   take(): Buffer {
     return this.#bytes.take();
   }
 }
 
-/** With its tag of one byte. */
+/** Returns the encoded size of a varint field, including its one-byte tag. */
 function sizeOfCount(value: number): number {
   if (value === 0) return 0;
   let sizeBytes = 2;
@@ -74,12 +77,12 @@ function sizeOfCount(value: number): number {
   return sizeBytes;
 }
 
-/** By the tags that are known, what becomes of each. */
+/** Maps each known protobuf tag to the function that reads its field. */
 export type FieldReaders<Message> = Readonly<
   Record<number, (value: ByteReader, message: Message) => void>
 >;
 
-/** Reads all fields of the next bytes into the message; those of later versions are passed over. */
+/** Decodes the next `sizeBytes` bytes into `message`, skipping unknown fields. */
 export function readFields<Message>(
   reader: ByteReader,
   sizeBytes: number,
@@ -101,6 +104,6 @@ function passOver(reader: ByteReader, tag: number): void {
   if (kind === kinds.float) reader.raw(8);
   else if (kind === kinds.short) reader.raw(4);
   else if (kind === kinds.bytes) reader.raw(reader.count());
-  // A number of any size.
+  // Skip a varint of any length.
   else while (reader.byte() >= 0x80);
 }

@@ -10,14 +10,17 @@ import { type Assembly, partsOf, pieceMaxBytes } from './chunks.ts';
 import { readPosition } from './gossip.ts';
 import { count, MalformedMessage, present } from './validate.ts';
 
-/* What servers say that pass a snapshot on, or ask for one, checked: it is written as it comes. */
+/*
+ * Encodes and validates snapshot transfer messages. The receiver writes their data straight to
+ * disk.
+ */
 
 export type TransferRequest = {
-  /** The snapshot of which `offset` bytes are there already. */
+  /** The snapshot to resume, of which the receiver already has `offset` bytes. */
   readonly known: Position | undefined;
   readonly offset: number;
   readonly afterSeq: number;
-  /** 0: the snapshot, and what was posted up to it. */
+  /** The last journal sequence number to send. 0 requests the snapshot and the journal up to it. */
   readonly throughSeq: number;
   readonly takesParts: boolean;
 };
@@ -36,22 +39,25 @@ export function readTransferRequest(request: WireRequest): TransferRequest {
 type TransferHeader = {
   readonly position: Position;
   readonly sizeBytes: number;
-  /** Where it begins: what lies before is there already. */
+  /** The byte offset at which the transfer starts. The receiver already has the earlier bytes. */
   readonly offset: number;
 };
 
-/** `knownBytes`: how much of a file the receiver has said to have. */
+/** Validates a snapshot header. `knownBytes` is the resume offset that the receiver requested. */
 export function readTransferHeader(header: WireHeader, knownBytes: number): TransferHeader {
   const position = readPosition(header.position, 'position');
   const sizeBytes = count<number>(header.sizeBytes, 'size_bytes');
   const { offset } = header;
   if ((offset !== 0 && offset !== knownBytes) || offset > sizeBytes) {
-    throw new MalformedMessage(`offset is ${offset}, and ${knownBytes} bytes are here`);
+    throw new MalformedMessage(`offset is ${offset}, expected 0 or ${knownBytes} and at most ${sizeBytes}`);
   }
   return { position, sizeBytes, offset };
 }
 
-/** For who takes it, in parts: on a slow line a large batch looks like silence. */
+/**
+ * Encodes a journal batch, in chunks if the receiver supports them. On a slow link, one large
+ * message would look like a stall.
+ */
 export function* writeTransferredBatch(
   batch: TransferredBatch,
   { takesParts }: Pick<TransferRequest, 'takesParts'>,
@@ -74,7 +80,7 @@ type TransferredBatch = {
   readonly data: Uint8Array;
 };
 
-/** Undefined while parts of it are missing. */
+/** Decodes a journal batch. Returns undefined while chunks are missing. */
 export function readTransferredBatch(
   { batch: wire, piece }: Pick<WireReplyRead, 'batch' | 'piece'>,
   assembly: Assembly,
@@ -82,7 +88,7 @@ export function readTransferredBatch(
   const batch = present(wire, 'batch');
   const firstSeq = count<number>(batch.firstSeq, 'first_seq');
   const objects = count<number>(batch.count, 'count');
-  if (firstSeq === 0 || objects === 0) throw new MalformedMessage('a batch holds no object');
+  if (firstSeq === 0 || objects === 0) throw new MalformedMessage('first_seq and count of a journal batch must be at least 1');
   const data = piece === null ? batch.data : assembly.take(String(firstSeq), batch.data, piece);
   if (data === undefined) return undefined;
   return {

@@ -1,11 +1,13 @@
 import { countMax } from '../../common/types.ts';
 
-/** A message that no server of ours would send. Nothing of it is used. */
+/** Thrown for a message that fails validation. The entire message is dropped. */
 export class MalformedMessage extends Error {
   override readonly name = 'MalformedMessage';
 }
 
-/** Why a message was refused. Only that is the sender's fault; all else is ours, and not caught. */
+/**
+ * Returns the message of a MalformedMessage. Rethrows any other error, which indicates a local bug.
+ */
 export function reasonOf(error: unknown): string {
   if (error instanceof MalformedMessage) return error.message;
   throw error;
@@ -13,10 +15,10 @@ export function reasonOf(error: unknown): string {
 
 const namesMaxLength = 256;
 
-/** A whole number that can still be counted up. */
+/** Validates a non-negative integer that is small enough to be incremented safely. */
 export function count<T extends number>(value: number, field: string): T {
   if (Number.isSafeInteger(value) && value >= 0 && value <= countMax) return value as T;
-  throw new MalformedMessage(`${field} is ${value}, not a whole number of at most 2^52`);
+  throw new MalformedMessage(`${field} is ${value}, expected an integer from 0 to 2^52`);
 }
 
 export function duration(value: number, field: string): number {
@@ -39,13 +41,16 @@ export function present<T>(value: T | null | undefined, field: string): T {
   throw new MalformedMessage(`${field} is missing`);
 }
 
-/** What the words of the wire mean; for one of another version, nothing. */
+/** Builds a map from protobuf enum names to internal names. */
 export const meanings = <Name extends string>(
   wireNames: Readonly<Record<Name, string>>,
 ): ReadonlyMap<string, Name> =>
   new Map(Object.entries<string>(wireNames).map(([name, wire]) => [wire, name as Name]));
 
-/** A message for the encoder, which leaves out what is undefined, whatever its types say. */
+/**
+ * Casts fields to a generated message type. The encoder skips undefined fields, although the types
+ * forbid them.
+ */
 export const written = <Wire>(
   fields: { readonly [Field in keyof Wire]: Wire[Field] | undefined },
 ): Wire => fields as Wire;
