@@ -56,7 +56,7 @@ function* listSchema(parent: string, value: unknown): Generator<string> {
   const schema = value as z.core.JSONSchema.JSONSchema;
   const properties = Object.entries(schema.properties ?? {}) as [string, typeof schema][];
   const tag = properties.map(([, field]) => field.const).find(one => typeof one === 'string');
-  const path = tag === undefined ? parent : `${parent}(${tag})`;
+  const path = tag === undefined || !parent.includes(' body') ? parent : `${parent}(${tag})`;
   yield path;
   if (schema.type !== undefined && path.includes(' body')) yield `${path}: ${schema.type}`;
   for (const choice of schema.enum ?? []) yield `${path} = ${choice}`;
