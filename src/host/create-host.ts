@@ -34,11 +34,11 @@ import { Queries } from './queries.ts';
 import { NodeLease } from './services/node-lease.ts';
 import { NodeKeeper } from './services/node-monitor.ts';
 
-/** The world of a host, and what its disk held at the start. */
+/** The injected environment of a host, and the state loaded from disk at startup. */
 export type HostOptions = {
   readonly replica: Replica;
   readonly state: ReplicatedState;
-  /** That `state` came from. */
+  /** The snapshot from which `state` was loaded. */
   readonly snapshot: { readonly position: Position; readonly sizeBytes: number };
   readonly clock: Clock;
   readonly timers: Timers;
@@ -60,24 +60,24 @@ export type CreatedHost = HostContext & {
   readonly queries: Queries;
   readonly dispatcher: JobDispatcher;
   readonly meter: JobMeter;
-  /** Begins with the first tick. Whoever wants to stand between effects runs each turn itself. */
+  /** Starts the host. Pass `runStep` to intercept effects, for example to crash between two. */
   start(runTurn?: (effects: readonly Effect[], runEffect: (effect: Effect) => void) => void): void;
-  /** Writes down what is known to be committed: before an orderly stop, which a crash is not. */
+  /** Persists the commit position. Call it before a graceful shutdown. */
   readonly noteLast: () => void;
-  /** From now on no deadline is met and nothing expires; what is under way ends by itself. */
+  /** Cancels all timers and background tasks, and waits for work in flight to end. */
   stop(): Promise<void>;
-  /** Lets go of the log before an entry, if snapshot and archive hold all of it; was it done? */
+  /** Compacts the log up to `index`. Returns false unless snapshot and archive cover it. */
   readonly dropLogBefore: (index: LogIndex) => Promise<boolean>;
 };
 
-/** For the next start; what is not written is only known less well. */
+/** Persists the commit position for the next start. Best effort: an older position is safe. */
 function noteLast(host: Host, metadata: MetadataStore): void {
   const committed = host.view().unnotedCommit;
   if (committed === undefined) return;
   try {
     metadata.update({ committed });
   } catch {
-    // A disk that takes nothing more has been told of, and this is no harm.
+    // The disk failure is reported elsewhere, and losing this write is harmless.
   }
 }
 
@@ -108,7 +108,7 @@ const compactorFor = (
     compacted: baseIndex => host.dispatch({ type: 'compacted', baseIndex }),
   });
 
-/** What a snapshot holds is cut off the log. */
+/** Creates a snapshotter that compacts the log after each snapshot. */
 const snapshotterFor = (
   { snapshotStore, snapshot, clock, limits, observer }: HostOptions,
   compactor: Compactor,
@@ -125,7 +125,6 @@ const snapshotterFor = (
     onFailure: error => observer.snapshotFailed(error),
   });
 
-/** The state of a snapshot that was fetched takes the place of what was applied. */
 const intakeFor = (
   { snapshotStore, observer }: HostOptions,
   host: Host,
@@ -142,7 +141,7 @@ const intakeFor = (
     failed,
   });
 
-/** Puts the parts of a host together. It does nothing before `start`. */
+/** Wires up the components of a host. Nothing runs until `start` is called. */
 export function createHost(options: HostOptions): CreatedHost {
   const { replica, state, clock, timers, log, archive, observer, listener } = options;
   const host = new Host(replica, { clock, timers });

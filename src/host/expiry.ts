@@ -8,28 +8,27 @@ import { nextDueMs } from '../machines/runtime/replicated-state.ts';
 import type { HostContext } from './core/host-context.ts';
 import { logTimeNow } from './core/log-time.ts';
 
-/** What the file of a server says; told in the log while it leads. */
+/** Limits from a server's configuration file. The leader replicates its own through the log. */
 export type LeaderSettings = {
-  /** Room for idempotency keys. */
+  /** Maximum total size of the stored idempotency keys. */
   readonly idempotencyMaxBytes: number;
-  /** How much of the past of the keys is kept; an age of 0 is none. */
+  /** Retention limits of the key history. An `ageMs` of 0 means no age limit. */
   readonly history: KeysState['limits'];
-  /** What all jobs together may take. */
+  /** Maximum total size of all jobs. */
   readonly jobsMaxBytes: number;
 };
 
-/** A leader that takes no proposals now (in a transfer, or overloaded) is asked again then. */
+/** Delay before retrying a proposal rejected during a leadership transfer or overload. */
 const retryMs = 100;
-/** Timers cannot sleep for longer than 24 days; this one looks again after one. */
+/** Node.js timers overflow after about 24 days, so longer waits are split into days. */
 const sleepMaxMs = 24 * 60 * 60 * 1000;
-/** Before all log time. */
+/** A due time that has always passed. */
 const atOnce = Number.NEGATIVE_INFINITY;
 
 /**
- * Lets time pass in the log when nobody else writes: the leader proposes a tick when the next thing
- * is due, and goes on as long as something is. There is one timer, for that moment, and
- * none where nothing ends or another server leads. Only the log decides what has expired; a leader
- * that is none any more proposes in vain.
+ * Advances log time when no client is writing. The leader sets one timer for the next expiry and
+ * then proposes ticks until nothing is due. Followers set no timer. Only applied entries expire
+ * anything, so the ticks of a deposed leader have no effect.
  */
 export class Expiry {
   readonly #context: HostContext;
@@ -58,7 +57,7 @@ export class Expiry {
   }
 
   start(): void {
-    // A leader applies an entry of its own before it does anything else: it is looked at then.
+    // This also covers elections, because a new leader first applies an entry of its own term.
     this.#unsubscribe = this.#context.requests.onAdvance(() => this.#look());
   }
 
@@ -67,11 +66,11 @@ export class Expiry {
     this.#callOff();
   }
 
-  /** Proposes a tick if one is due now, else sets the timer for the moment when it is. */
+  /** Proposes a tick if one is due, and otherwise sets the timer for the next one. */
   #look(): void {
     if (this.#isProposed) return;
     const { term, role } = this.#context.host.view();
-    // What is old is not to change any more until it is upgraded.
+    // State in the 0.1 format must not change until it is upgraded.
     const isNew = this.#context.applyLoop.state.old === undefined;
     const dueMs = role === 'leader' && isNew ? this.#nextTickMs() : undefined;
     if (this.#timer?.dueMs === dueMs && this.#timer?.term === term) return;
@@ -82,19 +81,19 @@ export class Expiry {
     else this.#sleep(Math.min(delayMs, sleepMaxMs), { dueMs, term });
   }
 
-  /** Log time at which the next tick is due; undefined: not before something else happens. */
+  /** Returns the log time at which the next tick is due, or undefined if none is needed. */
   #nextTickMs(): number | undefined {
     const { idempotency, clock } = this.#context.applyLoop.state;
     if (idempotency.maxBytes !== this.#settings.idempotencyMaxBytes) return atOnce;
     if (this.#unsaid().length > 0) return atOnce;
     const dueMs = nextDueMs(this.#context.applyLoop.state);
     const doesAge = dueMs !== undefined || idempotency.uses.size > 0;
-    // The clock of the log stands still before the first command of a term.
+    // Log time does not advance until the first command of a term.
     const isStopped = clock.term !== this.#context.host.view().term;
     return isStopped && doesAge ? atOnce : dueMs;
   }
 
-  /** What tells the log of settings that it does not know yet. */
+  /** Returns the operations that bring the replicated limits in line with the configured ones. */
   #unsaid(): readonly Operation[] {
     const { level, states } = this.#context.applyLoop.state;
     const { history, jobsMaxBytes } = this.#settings;

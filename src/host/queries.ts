@@ -15,9 +15,9 @@ import type { NodeLease } from './services/node-lease.ts';
 import type { NodeKeeper } from './services/node-monitor.ts';
 
 export type QueryDemand = ConsistencyDemand & {
-  /** The answer shows everything up to this entry of the log. */
+  /** The result must reflect all log entries up to this index. */
   readonly minIndex: number;
-  /** So long whoever asks waits for that entry to be applied. */
+  /** How long to wait for `minIndex` to be applied. The default and maximum is 10 seconds. */
   readonly waitMaxMs?: number;
 };
 
@@ -25,12 +25,12 @@ export type QueryReply<Name extends QueryName> =
   | {
       readonly answer: QueryAnswer<Name>;
       readonly warrant: Warrant;
-      /** It shows everything up to this entry of the log, and nothing behind it. */
+      /** The applied index at which the result was read. */
       readonly index: number;
     }
   | { readonly answer: undefined; readonly refused: HostRefusal };
 
-/** It is on its way through the log, or was lost there: who asks again, is told. */
+/** Thrown when a result depends on an entry that is in flight or lost. The client retries. */
 class Undecided extends Error {
   override readonly name = 'Undecided';
 }
@@ -44,10 +44,10 @@ type QueryContext = HostContext & {
 
 const tooLate: HostRefusal = {
   reason: 'tooStale',
-  detail: 'to read the data from the disk has taken longer than they may be old',
+  detail: 'the data exceeded the maximum staleness while it was being read from disk',
 };
 
-/** Reads of the machines: each waits for what it may rest on, and is then answered once. */
+/** Executes state machine queries at the requested consistency level. */
 export class Queries {
   readonly #context: QueryContext;
   readonly #gate: ReadGate;
@@ -78,7 +78,7 @@ export class Queries {
     try {
       const found = (await answer()) as QueryAnswer<Name>;
       if (warrant.staleMs === undefined) return { answer: found, warrant, index };
-      // Files are read after the gate has looked at the age of the data.
+      // Disk reads happen after the read barrier has checked staleness, so check it again.
       const staleMs = warrant.staleMs + this.#context.host.now() - readAtMs;
       if (staleMs > demand.maxStalenessMs) return { answer: undefined, refused: tooLate };
       return { answer: found, warrant: { ...warrant, staleMs }, index };
@@ -94,7 +94,7 @@ export class Queries {
     });
   }
 
-  /** What the read has found is taken at the moment that the gate has chosen. */
+  /** Runs `read` at the moment that the read barrier allows it. */
   #read<T>(
     demand: ConsistencyDemand,
     read: () => T,
@@ -104,7 +104,7 @@ export class Queries {
     });
   }
 
-  /** Executed when it may be; what it has found, or why not, is told by the function. */
+  /** Executes the query now, and returns a function that yields its result or throws its error. */
   #answer<Name extends QueryName>(
     name: Name,
     query: QueryFields<Name>,
@@ -142,8 +142,8 @@ export class Queries {
   }
 
   /**
-   * Nobody is told that a lease is over before the log has ended it: if the entry is lost with this
-   * leader, the next one gives the lease more time, and its holder would have let go of it.
+   * Reports a lease as expired only after the expiry is applied. If that entry were lost in a
+   * leader change, the lease would live on although its holder had already abandoned it.
    */
   #keepAlive({ leases }: QueryFields<'leases.keepAlive'>, askedAtMs: number) {
     const kept = this.#context.leases.keepAlive(leases, askedAtMs);
@@ -157,16 +157,20 @@ export class Queries {
       }
       for (const { lease, endsAt } of over) {
         const isPassed = endsAt === undefined || (await this.#hasApplied(endsAt));
-        // Of one whose end is not even in the log yet, nor counted here any more, nothing is known.
+        // A lease that is no longer tracked but still in the replicated state has an unknown
+        // outcome.
         if (!isPassed || !this.#context.leases.isOver(lease)) {
-          throw new Undecided(`it is not decided whether the lease ${lease} is over`);
+          throw new Undecided(`the expiry of lease ${lease} is not committed yet; try again`);
         }
       }
       return { leases: kept };
     };
   }
 
-  /** List and lease are of one moment: what was taken away is not kept alive by a later lease. */
+  /**
+   * Reads a node's assignments and its lease together, so that a newer lease cannot keep an
+   * instance running that has since been reassigned.
+   */
   #duties({ node, standing }: QueryFields<'services.duties'>): QueryAnswer<'services.duties'> {
     const { applyLoop, host } = this.#context;
     const state = applyLoop.state.states[servicesSlot.name] as ServicesState;
@@ -179,7 +183,7 @@ export class Queries {
     };
   }
 
-  /** What a query may know beside the state. */
+  /** Returns the unreplicated inputs of a query: the current time and the remaining lease times. */
   view(): QueryView {
     const { nowMs, wallMs } = logClockNow(this.#context);
     return {
@@ -189,7 +193,9 @@ export class Queries {
     };
   }
 
-  /** Objects that are there now; they never change, so they may be read later. */
+  /**
+   * Fixes the range now and reads it later, which is safe because journal entries are immutable.
+   */
   #entries({ from, limit }: QueryFields<'journal.entries'>) {
     const { applyLoop, log, archive, timers } = this.#context;
     const { state } = applyLoop;
@@ -204,11 +210,11 @@ export class Queries {
 }
 
 /**
- * Deadlines are kept by whoever leads: one that leads no more, or never did, would let a holder
- * rely on what the leader does not know of. So nothing less than a proof will do.
+ * Raises the consistency of queries that need proof of leadership. Only the leader tracks lease
+ * deadlines, so a keep-alive confirmed by any other server would promise time that does not count.
  */
 function warranted(name: QueryName, demand: ConsistencyDemand): ConsistencyDemand {
-  // The proof is what it is about: whoever gives it says how loaded he is.
+  // The quorum round is the purpose of this query: its responses carry each member's load.
   if (name === 'services.ballot') return { ...demand, consistency: 'quorum' };
   const isOfLeader = demand.consistency === 'lease' || demand.consistency === 'quorum';
   if (name !== 'leases.keepAlive' || isOfLeader) return demand;

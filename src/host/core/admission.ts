@@ -7,17 +7,23 @@ import { upgradeSentence } from './upgrading.ts';
 
 type Context = Pick<HostContext, 'host' | 'applyLoop'>;
 
-/** Transactions that are not let into the log; the others of the same message may come. */
+/**
+ * Transactions that are rejected before they reach the log. The other transactions of the same
+ * request may be sent again.
+ */
 export type NotAdmitted = {
-  /** `raising`: in a moment they may come. */
+  /** `raising` is transient: the feature level is about to be raised. */
   readonly reason: 'level' | 'raising' | 'idempotencyFull';
-  /** In words, for people. */
+  /** Human-readable explanation. */
   readonly detail: string;
-  /** Their places among all transactions of the message. */
+  /** Indexes of the rejected transactions among all transactions of the request. */
   readonly places: readonly number[];
 };
 
-/** Those that would be refused when they are applied, and would fill the log until then. */
+/**
+ * Admission control on the leader: finds the transactions that would be rejected when applied, so
+ * that they do not fill the log. Returns undefined if all are admitted.
+ */
 export function notAdmitted(
   context: Context,
   commands: readonly Extract<Command, { type: 'transact' }>[],
@@ -34,16 +40,16 @@ type Items = Extract<Command, { type: 'transact' }>['items'];
 const placesOf = (items: Items, isMeant: (item: Items[number]) => boolean): number[] =>
   items.map((item, place) => (isMeant(item) ? place : -1)).filter(place => place >= 0);
 
-/** A server that does not know a command would stop at its entry. */
+/** Rejects commands above the cluster's feature level: older servers would halt on them. */
 function beyondLevel({ applyLoop, host }: Context, items: Items): NotAdmitted | undefined {
   const { level } = applyLoop.state;
   const places = placesOf(items, ({ transaction }) => levelOf(transaction) > level);
   if (places.length === 0) return undefined;
   const old = host.view().membersBelow(level + 1);
   if (old.length === 0) {
-    return { reason: 'raising', detail: 'the level of the commands is just being raised', places };
+    return { reason: 'raising', detail: 'the feature level is being raised; try again', places };
   }
-  const known = `the commands of level ${level + 1} are not known to all members yet`;
+  const known = `some members do not support feature level ${level + 1} yet`;
   return { reason: 'level', detail: `${known}: ${old.join(', ')}`, places };
 }
 
@@ -58,11 +64,11 @@ function withoutRoom(context: Context, items: Items): NotAdmitted | undefined {
       earlierUse(keys, idempotency.key, idempotency.fingerprint, nowMs) === undefined,
   );
   if (places.length === 0) return undefined;
-  const detail = 'the room for idempotency keys is taken by such as must be remembered';
+  const detail = 'the idempotency key store is full, and no key is old enough to be evicted';
   return { reason: 'idempotencyFull', detail, places };
 }
 
-/** For people: how many are remembered, what they take, and how far back they go. */
+/** Returns the number and size of the stored idempotency keys, and the time span they cover. */
 export function idempotencyFigures(context: Context) {
   const { idempotency } = context.applyLoop.state;
   return {

@@ -8,31 +8,34 @@ import {
 import type { LogStore } from '../../storage/log-store.ts';
 import type { Timers } from './environment.ts';
 
-/** Read at a time. */
+/** Maximum size of one log read. */
 const readMaxBytes = 256 * 1024;
-/** Applied at a time; between two slices the server hears its peers. */
+/** Maximum time spent applying entries before yielding, so that peer messages are handled. */
 const sliceMaxMs = 5;
 const vainReadsMax = 100;
 
 export type ApplyListener = {
-  /** An entry is about to be applied. */
+  /** Called before an entry is applied. */
   applying?(): void;
-  /** An entry has been applied: what it has done for each caller who shares it. */
+  /** Called after an entry is applied, with the result of each request batched in it. */
   applied(entry: Entry, items: readonly AppliedItem[]): void;
-  /** A slice is done: everything up to `index` is applied. */
+  /** Called after each time slice. All entries up to `index` are applied. */
   advanced(index: LogIndex): void;
-  /** What is committed cannot be applied here: nothing may follow. */
+  /** Called when a committed entry cannot be applied. The server must halt. */
   failed(error: Error): void;
 };
 
-/** Brings committed entries from the log to the state machines, in order, each once. */
+/** Applies committed log entries to the state machines, in order and exactly once. */
 export class ApplyLoop {
   readonly state: ReplicatedState;
   readonly #log: LogStore;
   readonly #timers: Timers;
   readonly #listener: ApplyListener;
   #target = 0;
-  /** Until the loop has ended, not until its promise has resolved: what comes in between counts. */
+  /**
+   * Cleared as soon as the loop exits, not when its promise resolves. Otherwise a target raised
+   * between the two would be missed.
+   */
   #isRunning = false;
   #lastRun: Promise<void> = Promise.resolve();
   #isStopped = false;
@@ -44,7 +47,7 @@ export class ApplyLoop {
     this.#listener = listener;
   }
 
-  /** Everything up to here is committed and durable. */
+  /** Applies all entries up to `index`, which must be committed and durable. */
   applyUpTo(index: LogIndex): void {
     this.#target = Math.max(this.#target, index);
     if (this.#isRunning) return;
@@ -52,7 +55,7 @@ export class ApplyLoop {
     this.#lastRun = this.#run().catch((error: Error) => this.#listener.failed(error));
   }
 
-  /** The state of a snapshot takes the place of what was applied so far. */
+  /** Replaces the current state with the state of an installed snapshot. */
   replace(state: ReplicatedState): void {
     replaceState(this.state, state);
     this.#listener.advanced(state.appliedIndex as LogIndex);
@@ -72,8 +75,8 @@ export class ApplyLoop {
           throughIndex: this.#target as LogIndex,
           maxBytes: readMaxBytes,
         });
-        // A truncation far behind makes a reading vain, but not for long; else the log has failed,
-        // and the server is about to stop.
+        // A concurrent truncation of later entries can make a read return nothing, but only
+        // briefly. If reads stay empty, the log has failed and the server is about to stop.
         vainCount = entries.length === 0 ? vainCount + 1 : 0;
         if (vainCount > vainReadsMax) return;
         if (vainCount > 0) await this.#timers.turnOfTheOthers();
@@ -88,17 +91,18 @@ export class ApplyLoop {
     for (let place = 0; place < entries.length && !this.#isStopped; ) {
       place = this.#applySlice(entries, place);
       this.#listener.advanced(this.state.appliedIndex as LogIndex);
-      // What is read from memory comes without waiting: the peers would wait for all of it.
+      // Reads from the in-memory tail resolve immediately, so yield to avoid starving peer
+      // messages.
       if (this.state.appliedIndex < this.#target) await this.#timers.turnOfTheOthers();
     }
   }
 
-  /** Applies entries from a place on while there is time, and returns the place behind them. */
+  /** Applies `entries` starting at `from` for one time slice. Returns the offset to resume at. */
   #applySlice(entries: readonly Entry[], from: number): number {
     const isOver = this.#timers.slice(sliceMaxMs);
     for (let place = from; place < entries.length; place += 1) {
       const entry = entries[place];
-      // A snapshot has taken the place of the state meanwhile.
+      // A snapshot has replaced the state since these entries were read.
       if (entry?.index !== this.state.appliedIndex + 1) return entries.length;
       this.#listener.applying?.();
       this.#listener.applied(entry, applyEntry(this.state, entry));

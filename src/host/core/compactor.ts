@@ -7,20 +7,20 @@ export type CompactorOptions = {
   readonly sources: JournalSources & { readonly log: Pick<CompactableLog, 'compact'> };
   readonly clock: Clock;
   readonly retention: Retention;
-  /** Of the snapshot with which the server began. */
+  /** Index of the snapshot loaded at startup. */
   readonly snapshotIndex: number;
   readonly compacted: (baseIndex: LogIndex) => void;
 };
 
 /**
- * Cuts the log behind a snapshot. What people have posted goes to the archive before; and the log
- * reaches back to the snapshot before the newest one, for those who are a little slow.
+ * Compacts the log after each snapshot, archiving its journal entries first. The log is retained
+ * back to the previous snapshot, so that slightly lagging followers can catch up without one.
  */
 export class Compactor {
   readonly #options: CompactorOptions;
-  /** Of the newest snapshot; the next cut is made here. */
+  /** Index of the newest snapshot. The next compaction goes up to this index. */
   #snapshotIndex: number;
-  /** One cut at a time. */
+  /** Serializes compactions. */
   #cutting: Promise<unknown> = Promise.resolve();
 
   constructor(options: CompactorOptions) {
@@ -31,7 +31,7 @@ export class Compactor {
   async snapshotSaved({ index }: Position): Promise<void> {
     const { sources, clock, retention } = this.#options;
     const { archive, state } = sources;
-    // What is lost would keep the log from being cut for ever. Others may have it.
+    // Skip lost journal entries, which would block compaction forever. Peers may still have them.
     const gap = gapBeforeLog(sources);
     if (gap !== undefined) await archive.skip(gap);
     await archive.add(archivable(sources, index), index);
@@ -43,8 +43,8 @@ export class Compactor {
   }
 
   /**
-   * A part of the log is damaged, and nobody shall read it any more. False when snapshot and
-   * archive do not hold all of what lies before the entry.
+   * Compacts the log up to `index` to discard a corrupt segment. Returns false, without compacting,
+   * unless both the snapshot and the archive cover that index.
    */
   async dropBefore(index: LogIndex): Promise<boolean> {
     const heldIndex = Math.min(this.#snapshotIndex, this.#options.sources.archive.throughIndex);

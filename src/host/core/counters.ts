@@ -1,14 +1,14 @@
-/** What a server has done since its start: to be read by people, never by the protocol. */
+/** Counters since startup. They are for monitoring only; the protocol never reads them. */
 export type Counters = {
   leaseReads: number;
   quorumReads: number;
   boundedReads: number;
   localReads: number;
   refusedReads: number;
-  /** Groups of entries that the disk has confirmed, each with one sync. */
+  /** Number of log fsyncs. Each one persists a group of entries. */
   logSyncs: number;
   messagesSent: number;
-  /** The same, by kind: `heartbeat`, `pullEntries`, … */
+  /** Messages sent, by type (`heartbeat`, `pullEntries`, …). */
   readonly messagesByKind: Record<string, number>;
 };
 

@@ -14,7 +14,10 @@ export type EffectRunnerOptions = {
   readonly listener: HostListener;
 };
 
-/** Carries effects out, in their order: that order is what makes the protocol safe. */
+/**
+ * Creates the function that executes one effect. Effects must run in order, so that state is
+ * durable before a message reveals it.
+ */
 export function effectRunner({
   context: { host, log, applyLoop, requests, counters, snapshots },
   metadata,
@@ -61,7 +64,7 @@ export function effectRunner({
       case 'tell':
         return observer.told(effect.event);
       case 'halt':
-        // Nothing may follow: not even what other events, which wait already, would lead to.
+        // Stop first, so that events already in the inbox produce no further effects.
         host.stop();
         return listener.onHalt(effect.reason);
       default:
@@ -70,7 +73,7 @@ export function effectRunner({
   };
 }
 
-/** What follows in the same turn relies on it: when it fails, nothing may follow. */
+/** Runs a metadata write and rethrows on failure: later effects of the step depend on it. */
 function makeDurable(write: () => void, listener: HostListener): void {
   try {
     write();

@@ -15,64 +15,64 @@ import type { Retention } from '../../storage/archive/journal-archive.ts';
 import type { LogStore } from '../../storage/log-store.ts';
 
 /*
- * What a host is given by its world. A server gives it the real ones, the simulator its own: so
- * what is simulated is what is shipped.
+ * The clock, timers and I/O that are injected into a host. The server passes real implementations
+ * and the simulator passes simulated ones, so the simulator tests production code.
  */
 
 export type Clock = {
-  /** Never goes back, and may stand still while the machine sleeps. */
+  /** Monotonic time. It never decreases, but may pause while the machine is suspended. */
   monotonicNow(): MonotonicMs;
-  /** What the machine believes that people's clocks show: it may be set at any time. */
+  /** Wall-clock time. It can jump in either direction. */
   wallNow(): WallMs;
 };
 
 export type Timers = {
-  /** Runs once, no earlier than after the delay; the function that it returns calls it off. */
+  /** Calls `run` once, after at least `delayMs`. Returns a function that cancels the timer. */
   after(delayMs: number, run: () => void): () => void;
-  /** Resolves when everybody else has had a turn. */
+  /** Resolves after pending I/O and timers have had a chance to run. */
   turnOfTheOthers(): Promise<void>;
-  /** Begins a slice of work; the function that it returns tells if it has lasted long enough. */
+  /** Starts a time slice. The returned function reports whether the slice is used up. */
   slice(maxMs: number): () => boolean;
 };
 
 export type Outbox = {
-  /** Does not throw and does not wait. */
+  /** Sends a message to a peer, best effort. Never throws or blocks. */
   send(message: Message): void;
 };
 
-/** A log of which the beginning can be cut off. */
+/** A log store that supports compaction. */
 export type CompactableLog = LogStore & {
   /**
-   * Lets go of entries up to `throughIndex`, in as large pieces as the store has. Resolves with the
-   * index before which nothing is left, or with undefined when nothing could be let go.
+   * Discards entries up to at most `throughIndex`, in whole segments. Resolves to the new base
+   * index of the log, or to undefined if nothing could be discarded.
    */
   compact(throughIndex: LogIndex): Promise<LogIndex | undefined>;
 };
 
-/** Where posted objects are that the log no longer has. */
+/** Stores the journal entries that were compacted out of the log. */
 export type Archive = {
   readonly firstSeq: number | undefined;
   readonly lastSeq: number;
-  /** Everything up to this entry of the log is in the archive. */
+  /** The archive covers the log up to this index. */
   readonly throughIndex: number;
   add(batches: AsyncIterable<ArchivedBatch>, throughIndex: number): Promise<void>;
   drop(retention: Retention, nowMs: number): Promise<void>;
-  /** Nothing from this object on is dropped until the function that is returned was called. */
+  /** Keeps journal entries from `fromSeq` on from being dropped. Returns the release function. */
   hold(fromSeq: number): () => void;
-  /** Objects that follow it are lost: they count as missing, and the log may be cut. */
+  /** Records that the journal entries following the archive are lost, so compaction can proceed. */
   skip(gap: { lastSeq: number; firstSeq: number; throughIndex: number }): Promise<void>;
-  /** Batches from the one with object `from` on. */
+  /** Reads batches, starting with the one that contains sequence number `from`. */
   read(from: number): AsyncIterable<ArchivedBatch>;
 };
 
 export type SavedState = { readonly sizeBytes: number };
 export type FetchedState = { readonly position: Position; readonly state: ReplicatedState };
 
-/** Snapshots of this server, and a way to those of the others. */
+/** Saves local snapshots and fetches snapshots from peers. */
 export type SnapshotStore = {
   /**
-   * Writes the state that was taken hold of. When it resolves it is durable, and the newest one;
-   * with undefined, when it was given up because `isStopped` became true.
+   * Writes the captured state as the newest snapshot and resolves once it is durable. Resolves to
+   * undefined if the write was abandoned because `isStopped` returned true.
    */
   save(
     position: Position,
@@ -80,34 +80,34 @@ export type SnapshotStore = {
     isStopped: () => boolean,
   ): Promise<SavedState | undefined>;
   /**
-   * Gets the newest snapshot of another server, and what was posted up to it. When it resolves
-   * both are durable here; with undefined, when it could not be had.
+   * Downloads a peer's newest snapshot and the journal entries it covers. Resolves once both are
+   * durable locally, or to undefined if the download failed.
    */
   fetch(source: NodeId): Promise<FetchedState | undefined>;
 };
 
-/** Who wants to know what happens here; nothing that it does changes what happens. */
+/** Receives notifications for logging and monitoring. It cannot affect the protocol. */
 export type Observer = {
-  /** An entry is about to be applied. */
+  /** Called before an entry is applied. */
   applying?(): void;
-  /** An entry has been applied: what it has done for each caller who shares it. */
+  /** Called after an entry is applied, with the result of each request batched in it. */
   applied(entry: Entry, items: readonly AppliedItem[]): void;
-  /** A snapshot of another server has taken the place of the state. */
+  /** Called after a snapshot from a peer has replaced the state. */
   skippedTo(index: LogIndex, term: Term): void;
   told(event: ClusterEvent): void;
   snapshotSaved(position: Position, saved: SavedState, tookMs: number): void;
-  /** It could not be saved, or the log not be cut behind it. */
+  /** Called when saving a snapshot, or the compaction after it, fails. */
   snapshotFailed(error: Error): void;
 };
 
-/** What can end a server, or change whom it talks to. */
+/** Callbacks for events that stop the server or change its peers. */
 export type HostListener = {
-  /** There is another configuration: others are our peers, or they are found elsewhere. */
+  /** Called when the membership or the address of a member changes. */
   onConfig(): void;
-  /** This server is no longer a member. */
+  /** Called when this server has been removed from the cluster. */
   onRemoved(): void;
-  /** The server must stop at once; the sentence is for its operator. */
+  /** Called when the server must stop immediately. `reason` is a message for the operator. */
   onHalt(reason: string): void;
-  /** Metadata could not be made durable: nothing that relies on it may follow. */
+  /** Called when metadata could not be persisted. The server must not continue. */
   onMetadataFailure(error: Error): void;
 };

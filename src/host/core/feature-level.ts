@@ -2,13 +2,13 @@ import { encodeCommand } from '../../machines/runtime/command.ts';
 import { isUntouched } from '../../machines/runtime/replicated-state.ts';
 import type { HostContext } from './host-context.ts';
 
-/** Members are looked at again then: who understands what comes with their facts. */
+/** Supported levels arrive by gossip, which does not advance the log, so the leader polls them. */
 const lookIntervalMs = 1000;
 
 /**
- * Raises the level of the commands that may be used, at the leader, when all members are known to
- * understand more. One that was never heard of is not known to: it waits for all to be updated. A
- * cluster that only begins starts with what its first leader knows.
+ * On the leader, raises the cluster's feature level once every member is known to support a higher
+ * one. A member that has never reported its level blocks the raise. A new cluster starts at the
+ * level of its first leader.
  */
 export class LevelRaiser {
   readonly #context: HostContext;
@@ -52,7 +52,7 @@ export class LevelRaiser {
       this.#isProposed = false;
     };
     requests.propose([command], answer => {
-      // Behind it there may be one more level that all have reached.
+      // Check again after the entry is applied: the members may support a higher level by then.
       if (answer.type === 'appended') requests.appliedAt(answer.position, end);
       else {
         end();
@@ -61,11 +61,11 @@ export class LevelRaiser {
     });
   }
 
-  /** The highest level that all members are known to understand, as far as this server does. */
+  /** Returns the highest level that this server and all other members are known to support. */
   #commonLevel(): number {
     const { host, applyLoop } = this.#context;
     const view = host.view();
-    // After a restart the state is untouched, too, until the log has been applied again.
+    // The state also looks empty after a restart, until the log has been replayed.
     const isCurrent =
       view.commit.term === view.term && applyLoop.state.appliedIndex >= view.commit.index;
     const cluster = { isBeginning: isCurrent && isUntouched(applyLoop.state) };

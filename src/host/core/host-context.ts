@@ -7,7 +7,7 @@ import type { Requests } from './pending-requests.ts';
 import type { SnapshotIntake } from './snapshot-installer.ts';
 import type { Snapshotter } from './snapshotter.ts';
 
-/** The parts of a host that work together. */
+/** The components of a host, shared by its background tasks and request handlers. */
 export type HostContext = {
   readonly clock: Clock;
   readonly timers: Timers;

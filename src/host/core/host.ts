@@ -3,17 +3,20 @@ import type { Replica } from '../../consensus/state/replica.ts';
 import type { Effect, Event, MonotonicMs, WallMs } from '../../consensus/state/types.ts';
 import type { Clock, Timers } from './environment.ts';
 
-/** Carries out what a turn of the protocol wants done, in order. */
+/** Executes the effects of one consensus step, in order. */
 export type TurnRunner = (effects: readonly Effect[]) => void;
 
-/** The longest that a timer sleeps; a deadline may have moved meanwhile. */
+/** Maximum timer delay, after which the next deadline is recomputed. */
 const sleepMaxMs = 1000;
-/** Two clocks are never read at the very same moment, and one may count whole milliseconds. */
+/**
+ * Changes of the offset between wall clock and monotonic clock up to this size are not jumps: the
+ * clocks are read at slightly different times, and one may have millisecond resolution.
+ */
 const readingMs = 10;
 
 /**
- * Gives the pure core its clock and its turn: one event at a time, effects in their order, one
- * timer for the next deadline.
+ * Drives the pure consensus core. It feeds the core one event at a time with the current time, runs
+ * the resulting effects in order, and keeps one timer for the next deadline.
  */
 export class Host {
   readonly #replica: Replica;
@@ -21,7 +24,7 @@ export class Host {
   readonly #clock: Clock;
   readonly #timers: Timers;
   readonly #inbox: Event[] = [];
-  /** Undefined until the start: what happens before waits. */
+  /** Undefined until `start`. Earlier events wait in the inbox. */
   #run: TurnRunner | undefined;
   #isBusy = false;
   #isStopped = false;
@@ -49,14 +52,16 @@ export class Host {
     return this.#clock.monotonicNow();
   }
 
-  /** For the first stamp of a leadership: it may jump, and nothing is counted by it. */
+  /**
+   * Wall-clock time, used for a leader's first timestamp. It may jump: never use it for durations.
+   */
   wallNow(): WallMs {
     return this.#clock.wallNow();
   }
 
   /**
-   * A machine that slept, or whose clock was set, may have missed more time than its monotonic
-   * clock tells: then nothing is to be relied on that counts from before. False if so.
+   * Returns false, and notifies the core, if the clock has jumped. After a suspend, more time may
+   * have passed than the monotonic clock shows, so leases that began earlier cannot be trusted.
    */
   checkClock(): boolean {
     if (!this.#hasJumped()) return true;
@@ -69,7 +74,7 @@ export class Host {
     this.dispatch({ type: 'tick' });
   }
 
-  /** Handles the event now, or after the one that is being handled. */
+  /** Handles the event synchronously, or queues it if another event is being handled. */
   dispatch(event: Event): void {
     this.#inbox.push(event);
     if (this.#isBusy || this.#run === undefined) return;
@@ -86,16 +91,16 @@ export class Host {
   #takeTurns(run: TurnRunner): void {
     for (let next = this.#inbox.shift(); next !== undefined; next = this.#inbox.shift()) {
       if (this.#isStopped) return;
-      // Before anything else: what comes in now may be an answer from before the machine slept.
+      // Check the clock first: the event may be a response that was sent before a suspend.
       if (this.#hasJumped()) run(step(this.#replica, { type: 'clockJumped' }, this.now()));
       run(step(this.#replica, next, this.now()));
     }
   }
 
   /**
-   * A turn was broken off in the middle, and nothing may be built on it. Whoever has brought the
-   * event may catch the error (as one that failed in the background): so it is thrown once more
-   * where nobody does.
+   * Stops the host after a step threw, because the replica may be inconsistent. The caller of
+   * `dispatch` might swallow the error, so it is also thrown from a timer, where nothing catches
+   * it.
    */
   #fail(error: unknown): never {
     this.stop();
@@ -110,7 +115,7 @@ export class Host {
     this.#callOff?.();
   }
 
-  /** Told once for each jump; many small ones count together. */
+  /** Returns true once per clock jump. Small adjustments accumulate until they count as a jump. */
   #hasJumped(): boolean {
     const offsetMs = this.#offsetMs();
     if (Math.abs(offsetMs - this.#clockOffsetMs) <= readingMs) return false;

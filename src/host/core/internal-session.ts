@@ -3,12 +3,12 @@ import type { Result } from '../../machines/runtime/result.ts';
 import type { Transaction } from '../../machines/runtime/transaction.ts';
 import type { HostContext } from './host-context.ts';
 
-/** Undefined when this server does not lead, or may not have led long enough to know. */
+/** Receives undefined if the proposal was rejected or its outcome is unknown. */
 type Tell = (result: Result | undefined) => void;
 
 /**
- * Writes of a server's own doors: as a client server's, they have a session, which is opened with
- * the first of them in each leadership.
+ * Client session for writes that the server submits itself. The session is opened by the first
+ * write of each leadership.
  */
 export class OwnSession {
   readonly #context: Pick<HostContext, 'requests' | 'host'>;
@@ -55,7 +55,7 @@ export class OwnSession {
         const tell = this.#sent.get(sequence);
         this.#sent.delete(sequence);
         tell?.(result);
-        // The cluster has forgotten it; the next one begins anew.
+        // The next write opens a new session.
         if (result.type === 'sessionExpired') this.#session = undefined;
       },
       ended: () => this.#lose(),
@@ -81,7 +81,7 @@ export class OwnSession {
     }
   }
 
-  /** What was sent may have had its effect: nobody here knows. */
+  /** Drops the session and fails all pending writes. Those already proposed may still commit. */
   #lose(): void {
     this.#isOpening = false;
     this.#session = undefined;

@@ -11,14 +11,14 @@ import type { ReplicatedState } from '../../machines/runtime/replicated-state.ts
 import type { LogStore } from '../../storage/log-store.ts';
 import type { Archive, Timers } from './environment.ts';
 
-/** One object that somebody has posted, as it was written. */
+/** One journal entry, with its data exactly as the client sent it. */
 export type JournalEntry = {
   readonly seq: number;
   readonly term: number;
   readonly data: Uint8Array;
 };
 
-/** Where the posted objects of a server are: the newest in its log, older ones in the archive. */
+/** The stores that hold journal entries: the log for recent ones, the archive for older ones. */
 export type JournalSources = {
   readonly state: ReplicatedState;
   readonly log: Pick<LogStore, 'firstIndex' | 'read'>;
@@ -26,27 +26,26 @@ export type JournalSources = {
   readonly timers: Timers;
 };
 
-/** Read from the log at a time; between two of them the server hears its peers. */
+/** Maximum size of one log read. The reader yields to the event loop between reads. */
 const chunkMaxBytes = 256 * 1024;
-/** A page ends beyond this; a larger object still fits alone. */
+/** A page ends once it reaches this size, so even a larger entry can be returned. */
 const pageMaxBytes = 4 * mebibyte;
-/** A log of which nothing can be read so often in a row is broken. */
+/** The log is considered broken after this many consecutive empty reads. */
 const vainReadsMax = 100;
 
 type Page = { readonly entries: JournalEntry[]; bytes: number; readonly limit: number };
 
 /**
- * Objects that should be here and cannot be read: a file is missing or damaged, or the numbers do
- * not fit. Another server may have them. To go on behind them would skip some, or give others
- * their numbers.
+ * Thrown when journal entries cannot be read because a file is missing or corrupt, or sequence
+ * numbers do not line up. Continuing would skip or misnumber entries. Another server may have them.
  */
 export class UnreadableObjects extends Error {
   override readonly name = 'UnreadableObjects';
-  /** The first one that cannot be read. */
+  /** Sequence number of the first unreadable entry. */
   readonly seq: number;
 
   constructor(seq: number, reason: string) {
-    super(`object ${seq} cannot be read here: ${reason}`);
+    super(`journal entry ${seq} cannot be read on this server: ${reason}`);
     this.seq = seq;
   }
 }
@@ -57,13 +56,13 @@ export const journalOf = ({
 }: ReplicatedState): Pick<JournalState, 'lastSeq' | 'places'> =>
   old?.journal ?? (states[journalSlot.name] as JournalState);
 
-/** Number of the oldest object that is still kept. */
+/** Returns the sequence number of the oldest retained journal entry. */
 export const firstKeptSeq = ({ archive }: Pick<JournalSources, 'archive'>): number =>
   archive.firstSeq ?? 1;
 
 /**
- * Objects from number `from` on, at most `limit`, as far as they are applied and kept here.
- * Throws UnreadableObjects rather than to leave one out.
+ * Reads up to `limit` retained journal entries with sequence numbers from `from` to `throughSeq`.
+ * Throws UnreadableJournalError rather than skipping an entry.
  */
 export async function readJournal(
   sources: JournalSources,
@@ -83,8 +82,8 @@ export async function readJournal(
 }
 
 /**
- * Batches from the one with object `from` on, in order and without gap, wherever they are, until
- * object `throughSeq` was among them. Throws UnreadableObjects where they cannot go on.
+ * Yields the consecutive batches that cover sequence numbers `from` to `throughSeq`, from the
+ * archive and the log. Throws UnreadableJournalError at a gap.
  */
 export async function* batchesFrom(
   sources: JournalSources,
@@ -102,8 +101,8 @@ export async function* batchesFrom(
         next = batch.firstSeq + batch.count;
         if (next > throughSeq) return;
       }
-      // The archive may have ended where the log begins by now.
-      if (next === before) throw new UnreadableObjects(next, 'no file of this server holds it');
+      // Reaching the end of the archive is normal. Only a pass without progress means a gap.
+      if (next === before) throw new UnreadableObjects(next, 'it is in neither the log nor the archive');
     }
   } finally {
     release();
@@ -116,10 +115,10 @@ function demandNext(
   { from, throughSeq }: { readonly from: number; readonly throughSeq: number },
 ): void {
   const end = firstSeq + count;
-  // The first one may begin before the object that is asked for.
+  // The first batch may start before the requested entry.
   const follows = next === from ? firstSeq <= next && end > next : firstSeq === next;
   if (follows && end <= throughSeq + 1) return;
-  const found = `objects ${firstSeq} to ${end - 1} stand in its place`;
+  const found = `found entries ${firstSeq} to ${end - 1} instead`;
   throw new UnreadableObjects(next, found);
 }
 
@@ -141,12 +140,12 @@ async function* batchesAt(sources: JournalSources, next: number): AsyncGenerator
   }
 }
 
-/** The log went on to the archive under its reader; what it lacks now is there. */
+/** Thrown when the log is compacted during a read. The missing data is then in the archive. */
 export class LogCut extends Error {
   override readonly name = 'LogCut';
 }
 
-/** What the archive does not hold yet of the posted objects, up to an entry of the log. */
+/** Yields the journal batches up to log index `throughIndex` that are not archived yet. */
 export function archivable(
   sources: JournalSources,
   throughIndex: number,
@@ -155,8 +154,8 @@ export function archivable(
 }
 
 /**
- * Objects that neither the archive holds nor the log, which begins too late: a part of it was lost
- * before it was archived. Others may have them.
+ * Returns the range of journal entries that are in neither the archive nor the log, if any. This
+ * happens when part of the log is lost before it is archived. Peers may still have them.
  */
 export function gapBeforeLog(
   sources: Pick<JournalSources, 'state' | 'log' | 'archive'>,
@@ -177,7 +176,7 @@ export function gapBeforeLog(
   return { firstSeq, lastSeq: next.first - 1, throughIndex: next.index - 1 };
 }
 
-/** From the entry with object `seq` on, whose place in the log is known. */
+/** Yields batches from the log, starting at the log entry that contains sequence number `seq`. */
 async function* batchesOfLog(
   sources: JournalSources,
   seq: number,
@@ -187,13 +186,13 @@ async function* batchesOfLog(
   const journal = journalOf(state);
   const [first] = seq > journal.lastSeq ? [] : journal.places.fromSeq(seq);
   if (first === undefined || first.index > throughIndex) return;
-  // From the first of its entry on: where a transaction has posted several batches, they are told
-  // apart by counting.
+  // Start at the first batch of the log entry, because the batches of one transaction can only be
+  // identified by counting them.
   const places = journal.places.fromIndex(first.index)[Symbol.iterator]();
   let place: JournalPlace | undefined = places.next().value;
   if (place === undefined) return;
   if (place.index < log.firstIndex) {
-    throw new UnreadableObjects(seq, `the log begins at entry ${log.firstIndex}, behind its place`);
+    throw new UnreadableObjects(seq, `it precedes the first log index, ${log.firstIndex}`);
   }
   for await (const entry of entriesOf(sources, place.index, throughIndex)) {
     if (place?.index !== entry.index) continue;
@@ -202,24 +201,24 @@ async function* batchesOfLog(
       const { index, term, wallMs } = entry;
       const append = appends(place);
       if (append === undefined) {
-        throw new UnreadableObjects(place.first, `entry ${index} does not hold them`);
+        throw new UnreadableObjects(place.first, `log entry ${index} does not contain it`);
       }
       yield { index, term, wallMs, firstSeq: place.first, count: append.count, data: append.data };
       place = places.next().value;
     }
-    // The rest of the log holds keys and jobs, perhaps gigabytes of them.
+    // Stop early: the rest of the log has no journal entries and may be gigabytes long.
     if (place === undefined) return;
   }
 }
 
 type Append = { readonly count: number; readonly data: Uint8Array };
 
-/** What the transactions of an entry have posted, by their places in it. */
+/** Returns a function that looks up the journal appends of a log entry. Call it in order. */
 function appendsIn({ payload }: Entry): (place: JournalPlace) => Append | undefined {
   if (isOldCommand(payload)) return ({ isOfFailure }) => oldAppend(payload, isOfFailure);
   const command: Command = decodeCommand(payload);
   const items = command.type === 'transact' ? command.items : [];
-  /** Of each place, how many were taken from it: a branch may have several. */
+  /** Number of appends already returned for each transaction, which may contain several. */
   const taken = new Map<number, number>();
   return ({ item, isOfFailure }) => {
     const { success = [], failure = [] } = items[item]?.transaction ?? {};
@@ -231,7 +230,7 @@ function appendsIn({ payload }: Entry): (place: JournalPlace) => Append | undefi
   };
 }
 
-/** Entries as they stand in the log. Throws a LogCut when it is cut behind the next one. */
+/** Yields log entries. Throws LogCompactedError if the next one has been compacted. */
 export async function* entriesOf(
   { log, timers }: Pick<JournalSources, 'log' | 'timers'>,
   fromIndex: number,
@@ -240,7 +239,7 @@ export async function* entriesOf(
   let index = fromIndex;
   let vainCount = 0;
   while (index <= throughIndex) {
-    if (index < log.firstIndex) throw new LogCut(`the log was cut at entry ${log.firstIndex}`);
+    if (index < log.firstIndex) throw new LogCut(`the log was compacted and now starts at index ${log.firstIndex}`);
     const entries = await log.read({
       fromIndex: index as LogIndex,
       throughIndex: throughIndex as LogIndex,
@@ -248,15 +247,15 @@ export async function* entriesOf(
     });
     yield* entries;
     index += entries.length;
-    // A truncation far behind what is applied makes a reading vain, but not for long.
+    // A concurrent truncation of later entries can make a read return nothing, but only briefly.
     vainCount = entries.length === 0 ? vainCount + 1 : 0;
     if (vainCount > vainReadsMax) throw new Error(`entry ${index} of the log cannot be read`);
-    // What is read from memory comes without waiting: the peers would wait for all of it.
+    // Reads from the in-memory tail resolve immediately, so yield to avoid starving peer messages.
     await timers.turnOfTheOthers();
   }
 }
 
-/** Takes what belongs on the page from one batch. */
+/** Adds the entries of a batch to the page, starting at `from`, until the page is full. */
 function takeObjects(
   { firstSeq, count, term, data }: ArchivedBatch,
   from: number,
@@ -264,7 +263,7 @@ function takeObjects(
 ): void {
   const objects = readStoredBatch(data);
   if (objects.length !== count) {
-    const found = `a batch of ${count} objects holds ${objects.length}`;
+    const found = `its batch has ${objects.length} entries, expected ${count}`;
     throw new UnreadableObjects(firstSeq, found);
   }
   for (const [place, object] of objects.entries()) {

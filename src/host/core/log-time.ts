@@ -3,7 +3,10 @@ import type { HostContext } from './host-context.ts';
 
 type Context = Pick<HostContext, 'host' | 'applyLoop'>;
 
-/** The clock of the log, if a command came now; where nobody leads, as of the last one. */
+/**
+ * Returns the log time that a command proposed now would get. On a follower, returns the time of
+ * the last applied command.
+ */
 export function logClockNow({ host, applyLoop }: Context): Pick<LogClock, 'nowMs' | 'wallMs'> {
   const { clock } = applyLoop.state;
   const wallMs = host.view().stamp(host.now());

@@ -5,21 +5,21 @@ import type { WatchChange, WatchFilter, WatchName } from '../../machines/runtime
 import type { ReplicatedState } from '../../machines/runtime/replicated-state.ts';
 import { type HostRefusal, ofMachine } from './rejection.ts';
 
-/** Somebody who watches, at the other end of a stream. */
+/** The client end of a watch stream. */
 export type Watcher<Change> = {
   readonly isGone: boolean;
-  /** Sent, and not yet taken. */
+  /** Bytes that were sent but that the client has not read yet. */
   readonly waitingBytes: number;
-  /** Everything up to `through` has been told then. */
+  /** Sends changes. Afterwards the client has all changes up to `through`. */
   tell(changes: readonly Change[], through: number): void;
-  /** Nothing more can be told. */
+  /** Ends the stream with an error. */
   end(refusal: HostRefusal): void;
 };
 
 export type WatchLimits = {
-  /** A message ends beyond this; one place always fits. */
+  /** Size limit of one message. The changes of a single revision are never split. */
   readonly messageMaxBytes: number;
-  /** More than this waits for no watcher: it goes on when the client has read. */
+  /** Backpressure limit: above this many unread bytes, sending pauses until the client reads. */
   readonly backlogMaxBytes: number;
 };
 
@@ -29,9 +29,9 @@ const usualLimits: WatchLimits = {
 };
 
 /**
- * Tells one watcher of every change of a machine behind a place. It keeps nothing but its place:
- * what is to be told is read from what the machine keeps, so a slow client costs no memory, and is
- * told when it has fallen behind that.
+ * Streams the changes of a state machine to one watcher. It stores only a cursor and reads changes
+ * from the machine's history, so a slow client uses no extra memory. The stream ends with an error
+ * if the cursor falls behind the retained history.
  */
 export class MachineWatch<Name extends WatchName> {
   readonly #watcher: Watcher<WatchChange<Name>>;
@@ -40,10 +40,10 @@ export class MachineWatch<Name extends WatchName> {
   readonly #name: Name;
   readonly #filter: WatchFilter<Name>;
   readonly #limits: WatchLimits;
-  /** Everything up to here has been told. */
+  /** All changes up to this cursor have been sent. */
   #through: number;
 
-  /** Without `after`, what happens from now on is told. */
+  /** If `after` is undefined, the watch starts at the current state. */
   constructor(
     watcher: Watcher<WatchChange<Name>>,
     { state, view }: { readonly state: ReplicatedState; readonly view: () => QueryView },
@@ -63,12 +63,12 @@ export class MachineWatch<Name extends WatchName> {
     this.#through = watch.after ?? placeOf(state.states, watch.name);
   }
 
-  /** Says from where on changes are told, or that all is well though nothing happens. */
+  /** Sends the cursor without changes, as the first message of the stream or as a keep-alive. */
   ping(): void {
     if (!this.#watcher.isGone) this.#watcher.tell([], this.#through);
   }
 
-  /** The state has moved on, or the watcher has taken what was sent. */
+  /** Sends pending changes. Call it when the state advances or the stream drains. */
   advance(): void {
     const { messageMaxBytes, backlogMaxBytes } = this.#limits;
     while (this.#through < placeOf(this.#state.states, this.#name)) {

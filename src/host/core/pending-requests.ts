@@ -11,7 +11,7 @@ import type { Result } from '../../machines/runtime/result.ts';
 import type { Timers } from './environment.ts';
 import type { Host } from './host.ts';
 
-/** An entry of a session has taken effect here: whoever waits for it may be told. */
+/** The result of a session's request, available once its entry is applied on this server. */
 export type Acknowledgement = {
   readonly sequence: number;
   readonly position: Position;
@@ -19,13 +19,13 @@ export type Acknowledgement = {
 };
 export type AckSubscriber = {
   acknowledged(ack: Acknowledgement): void;
-  /** This server leads no more; the fate of what was not acknowledged is open. */
+  /** Called when this server loses leadership. Unacknowledged requests have an unknown outcome. */
   ended(leader: NodeId | undefined): void;
 };
 
-/** The longest that anybody waits for entries to be applied; no client asks for longer. */
+/** Maximum time that a request waits for an entry to be applied. */
 const applyingMaxMs = 10_000;
-/** When this many wait, the next one is refused at once. */
+/** Maximum number of requests waiting for an entry to be applied. Further ones are rejected. */
 const appliedWaitersMax = 10_000;
 
 type AppliedWaiter = { readonly index: number; readonly end: (isApplied: boolean) => void };
@@ -34,7 +34,7 @@ type EffectOf<Type extends Effect['type']> = Extract<Effect, { type: Type }>;
 
 type Waiting = { readonly isTransfer: boolean; readonly tell: (answer: RequestAnswer) => void };
 
-/** What clients wait for at this server, between their question and the core's answer. */
+/** Submits requests to the consensus core and routes the results back to their callers. */
 export class Requests {
   readonly #host: Host;
   readonly #timers: Pick<Timers, 'after'>;
@@ -52,32 +52,32 @@ export class Requests {
     this.#timers = timers;
   }
 
-  /** Proposes commands together; each gets its own answer, in order, within this very call. */
+  /** Proposes commands as one batch. The callback runs synchronously for each command, in order. */
   propose(payloads: readonly Uint8Array[], tell: (answer: RequestAnswer) => void): void {
     const proposals = payloads.map(payload => ({ id: this.#ask(tell), payload }));
     this.#host.dispatch({ type: 'propose', proposals, wallMs: this.#host.wallNow() });
   }
 
-  /** Tells when the entry at a position is applied; false when it was replaced, or may be. */
+  /** Calls back with true once the entry is applied, or false if it was or may be overwritten. */
   appliedAt({ term, index }: Position, tell: (isApplied: boolean) => void): void {
     this.#awaited.set(index, { term, tell });
   }
 
-  /** Transfers the leadership to a voter, or to the best one. */
+  /** Transfers leadership to the voter `to`, or to the best candidate if `to` is undefined. */
   transferLeadership(to: NodeId | undefined, tell: (answer: RequestAnswer) => void): void {
     const id = this.#ask(tell, true);
     this.#host.dispatch({ type: 'transferLeadership', id, to });
   }
 
-  /** No transfer comes to an end any more. */
+  /** Rejects pending leadership transfers, which cannot finish once the host has stopped. */
   stopped(): void {
-    const problem = 'the server stops';
+    const problem = 'the server is shutting down';
     for (const [id, { isTransfer }] of [...this.#waiting]) {
       if (isTransfer) this.#answer(id, { type: 'refused', reason: 'noTransfer', problem });
     }
   }
 
-  /** Changes the members; tells what became of it once a majority knows, or it cannot be. */
+  /** Proposes a membership change. Calls back once a majority has it, or when it fails. */
   changeMembers(changes: readonly MemberChange[], tell: (answer: RequestAnswer) => void): void {
     this.#host.dispatch({ type: 'changeMembers', id: this.#ask(tell), changes });
   }
@@ -91,8 +91,8 @@ export class Requests {
   }
 
   /**
-   * Runs once: with true when everything up to `index` is applied here; with false when that takes
-   * longer than it may, as on a full disk, or when too many wait already.
+   * Calls `run` once: with true when all entries up to `index` are applied, or with false if the
+   * wait times out (on a full disk, for example) or too many requests are already waiting.
    */
   whenApplied(
     index: number,
@@ -120,7 +120,7 @@ export class Requests {
     this.#subscribers.set(session, subscribers.add(subscriber));
     return () => {
       subscribers.delete(subscriber);
-      // Called twice, it would take those with it who have come since.
+      // A repeated unsubscribe must not delete a newer set of subscribers for the same session.
       const isTheirs = this.#subscribers.get(session) === subscribers;
       if (isTheirs && subscribers.size === 0) this.#subscribers.delete(session);
     };
@@ -153,19 +153,19 @@ export class Requests {
     }
   }
 
-  /** Runs whenever more is applied; returns what ends that. */
+  /** Calls `run` whenever the applied index advances. Returns an unsubscribe function. */
   onAdvance(run: () => void): () => void {
     this.#advanceListeners.add(run);
     return () => this.#advanceListeners.delete(run);
   }
 
-  /** Runs whenever this server begins to lead; returns what ends that. */
+  /** Calls `run` whenever this server becomes leader. Returns an unsubscribe function. */
   onElected(run: () => void): () => void {
     this.#electedListeners.add(run);
     return () => this.#electedListeners.delete(run);
   }
 
-  /** Runs whenever this server has led, and leads no more; returns what ends that. */
+  /** Calls `run` whenever this server loses leadership. Returns an unsubscribe function. */
   onDeposed(run: (leader: NodeId | undefined) => void): () => void {
     this.#deposedListeners.add(run);
     return () => this.#deposedListeners.delete(run);

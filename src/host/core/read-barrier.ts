@@ -2,10 +2,10 @@ import { unreachable } from '../../common/assert.ts';
 import type { HostContext } from './host-context.ts';
 import { type HostRefusal, notApplied, notLeader } from './rejection.ts';
 
-/** What the answer to a read shall rest on. */
+/** The consistency level of a read. `quorum` is Raft's ReadIndex. */
 export type Consistency = 'lease' | 'quorum' | 'bounded' | 'local';
 
-/** How an answer may be trusted. */
+/** The consistency guarantee under which a read was served. */
 export type Warrant = {
   readonly consistency: Consistency;
   readonly leaseRemainingMs?: number;
@@ -22,8 +22,9 @@ export type Reply<T> = (
 ) => void;
 
 /**
- * Decides when a read may be executed here, and whether its answer may leave: what the promise
- * rests on (lease, age) is looked at again after the read was executed.
+ * Delays a read until it can be served at the requested consistency: under the leader lease, after
+ * a ReadIndex round, or within a staleness bound. The lease and the staleness are checked again
+ * after the read has executed.
  */
 export class ReadGate {
   readonly #context: HostContext;
@@ -32,7 +33,7 @@ export class ReadGate {
     this.#context = context;
   }
 
-  /** Executes `read` at once or later, and replies once. */
+  /** Executes `read` as soon as it is safe, and calls `reply` exactly once. */
   read<T>(demand: ConsistencyDemand, read: () => T, reply: Reply<T>): void {
     switch (demand.consistency) {
       case 'lease':
@@ -53,7 +54,7 @@ export class ReadGate {
     }
   }
 
-  /** What is left of our lease, if the clock can be trusted. */
+  /** Returns the time left on the leader lease, or 0 if the clock has jumped. */
   leaseRemainingMs(): number {
     const { host } = this.#context;
     return host.checkClock() ? host.view().leaseRemainingMs(host.now()) : 0;
@@ -101,11 +102,11 @@ export class ReadGate {
       horizon === undefined ? Number.POSITIVE_INFINITY : host.view().staleMs(horizon, host.now());
     const refuse = (): void => {
       const age = horizon === undefined ? 'of unknown age' : `${Math.ceil(ageMs())} ms old`;
-      const detail = `the data of this server may be ${age}, asked for was ${maxStalenessMs} ms`;
+      const detail = `the data on this server may be ${age}, but the maximum staleness is ${maxStalenessMs} ms`;
       this.#refuse({ reason: 'tooStale', detail }, reply);
     };
     const leftMs = maxStalenessMs - ageMs();
-    // As on the wire: it may be no number at all.
+    // The comparison is negated because a bound received from a client may be NaN.
     if (horizon === undefined || !(leftMs >= 0)) {
       refuse();
       return;
@@ -113,7 +114,7 @@ export class ReadGate {
     const answer = (): void => {
       const value = read();
       host.checkClock();
-      // The machine may have slept while the read waited: longer than our clock tells.
+      // If the machine was suspended while the read waited, the data is older than the clock shows.
       const isTrusted = host.view().clockTrustedSince === clockTrustedSince;
       const staleMs = isTrusted ? ageMs() : Number.POSITIVE_INFINITY;
       if (staleMs > maxStalenessMs) {
@@ -131,7 +132,7 @@ export class ReadGate {
     reply({ refused });
   }
 
-  /** Runs once the entry is applied here, or refuses: a bounded read within its bound. */
+  /** Calls `run` once `index` is applied. Rejects on timeout: `boundMs` for a bounded read. */
   #whenApplied<T>(index: number, reply: Reply<T>, run: () => void, boundMs?: number): void {
     const { requests, applyLoop } = this.#context;
     const reason = boundMs === undefined ? 'overloaded' : 'tooStale';

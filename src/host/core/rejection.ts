@@ -1,17 +1,17 @@
 import type { NodeId } from '../../consensus/state/types.ts';
 import type { QueryRefusal, QueryRefused } from '../../machines/contract/machine.ts';
 
-/** Why a read is not answered here. It has had no effect. */
+/** The reason why this server rejected a read. The read had no effect. */
 export type HostRefusal = {
   readonly reason: 'notLeader' | 'tooStale' | 'overloaded' | 'unreadable' | 'level' | QueryRefusal;
-  /** In words, for people. */
+  /** Human-readable explanation. */
   readonly detail: string;
   readonly leader?: NodeId;
-  /** The oldest place that is left, of what is `forgotten`. */
+  /** For the reason `forgotten` (history compacted): the oldest revision still available. */
   readonly oldest?: number;
 };
 
-/** What a machine has refused. */
+/** Converts the query error of a state machine to a rejection. */
 export const ofMachine = ({ reason, message: detail, oldest }: QueryRefused): HostRefusal => ({
   reason,
   detail,
@@ -20,21 +20,21 @@ export const ofMachine = ({ reason, message: detail, oldest }: QueryRefused): Ho
 
 export const notLeader = (leader: NodeId | undefined): HostRefusal => ({
   reason: 'notLeader',
-  detail: leader === undefined ? 'there is no leader' : `${leader} leads`,
+  detail: leader === undefined ? 'there is no leader' : `the leader is ${leader}`,
   ...(leader === undefined ? {} : { leader }),
 });
 
-/** What the answer must show has not come in time; or too many wait for it. */
+/** Rejection for a read whose entry was not applied in time, or when too many reads are waiting. */
 export const notApplied = (
   index: number,
   reason: 'overloaded' | 'tooStale' = 'overloaded',
 ): HostRefusal => ({
   reason,
-  detail: `entry ${index} is not applied here yet`,
+  detail: `entry ${index} is not applied on this server yet`,
 });
 
-/** Somebody has asked for an entry that this server does not have; perhaps nobody has it. */
+/** Rejection for a read whose `minIndex` this server has not applied. The index may not exist. */
 export const isBehind = (minIndex: number, appliedIndex: number): HostRefusal => ({
   reason: 'tooStale',
-  detail: `the entries up to ${appliedIndex} are applied here, asked for was ${minIndex}`,
+  detail: `this server has applied entries up to ${appliedIndex}, but the read requires ${minIndex}`,
 });

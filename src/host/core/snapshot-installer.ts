@@ -4,14 +4,14 @@ import type { FetchedState, SnapshotStore } from './environment.ts';
 
 export type SnapshotIntakeOptions = {
   readonly store: SnapshotStore;
-  /** It is durable here; undefined when it could not be had. */
+  /** Called once the snapshot is durable locally, or with undefined if the download failed. */
   readonly fetched: (position: Position | undefined) => void;
-  /** The state takes the place of ours. */
+  /** Replaces the local state with the state of the snapshot. */
   readonly install: (state: ReplicatedState) => void;
   readonly failed: (error: Error) => void;
 };
 
-/** Takes in the snapshot of a server whose log was cut, when the protocol wants it. */
+/** Fetches and installs a peer's snapshot when the entries this server needs were compacted. */
 export class SnapshotIntake {
   readonly #options: SnapshotIntakeOptions;
   #ready: FetchedState | undefined;
@@ -26,11 +26,11 @@ export class SnapshotIntake {
     this.#running = this.#fetch(source).catch(this.#options.failed);
   }
 
-  /** The protocol has taken it over: the state is this one now. */
+  /** Installs the fetched snapshot after the consensus core has accepted it. */
   load(position: Position): void {
     const ready = this.#ready;
     this.#ready = undefined;
-    if (ready?.position.index !== position.index) throw new Error('that snapshot is not here');
+    if (ready?.position.index !== position.index) throw new Error(`cannot install the snapshot at index ${position.index}: it was not fetched`);
     this.#options.install(ready.state);
   }
 
@@ -42,7 +42,7 @@ export class SnapshotIntake {
   async #fetch(source: NodeId): Promise<void> {
     this.#ready = await this.#options.store.fetch(source);
     if (!this.#isStopped) this.#options.fetched(this.#ready?.position);
-    // Whatever was not taken over by now is not needed.
+    // If the core has not loaded the snapshot by now, it no longer needs it.
     this.#ready = undefined;
   }
 }

@@ -6,23 +6,23 @@ import type { Clock, SavedState, SnapshotStore } from './environment.ts';
 export type SnapshotterOptions = {
   readonly store: SnapshotStore;
   readonly clock: Clock;
-  /** A snapshot is made after this many bytes of log, or after as many as the last one had. */
+  /** Bytes of log between snapshots. The size of the last snapshot is used if it is larger. */
   readonly intervalBytes: number;
-  /** Of the snapshot with which the server began. */
+  /** Size of the snapshot loaded at startup. */
   readonly lastSizeBytes: number;
-  /** What follows a snapshot is done before the next one is begun. */
+  /** Called after each snapshot. The next one does not start until the promise settles. */
   readonly onSaved: (position: Position, saved: SavedState, tookMs: number) => Promise<void>;
   readonly onFailure: (error: Error) => void;
 };
 
 /**
- * Saves the state now and then, so that a restart need not begin with the first entry. The state is
- * taken hold of at once, and written while the server goes on.
+ * Takes periodic snapshots, so that a restart does not replay the whole log. The state is captured
+ * synchronously and written in the background.
  */
 export class Snapshotter {
   readonly #options: SnapshotterOptions;
   #bytes = 0;
-  /** An old state is not written any more; what becomes of it, at once. */
+  /** Forces a snapshot right after an upgrade. State in the 0.1 format is never snapshotted. */
   #isDue = false;
   #lastSizeBytes: number;
   #running: Promise<void> | undefined;
@@ -33,7 +33,7 @@ export class Snapshotter {
     this.#lastSizeBytes = options.lastSizeBytes;
   }
 
-  /** An entry has been applied: `state` is what it made. */
+  /** Counts an applied entry, and starts a snapshot of the resulting `state` if one is due. */
   noteApplied(state: ReplicatedState, entry: Entry): void {
     this.#bytes += entry.payload.length;
     if (state.old !== undefined) {
@@ -53,7 +53,7 @@ export class Snapshotter {
       });
   }
 
-  /** Gives up a snapshot that is being written; it has no name yet. */
+  /** Abandons any snapshot in progress. Its temporary file never becomes a snapshot. */
   async stop(): Promise<void> {
     this.#isStopped = true;
     await this.#running;

@@ -4,12 +4,12 @@ import type { HostContext } from './host-context.ts';
 import { entriesOf, type JournalSources } from './journal-reader.ts';
 import type { HostRefusal } from './rejection.ts';
 
-/** What is asked of a cluster whose members cannot all read yet what is new. */
+/** Thrown for requests that arrive while the cluster is being upgraded from version 0.1. */
 export class Upgrading extends Error {
   override readonly name = 'Upgrading';
 }
 
-/** In words, why nothing is read or written yet; undefined when it may be. */
+/** Explains why an upgrade is blocking reads and writes, or returns undefined if none is. */
 export function upgradeSentence({
   applyLoop,
   host,
@@ -17,7 +17,7 @@ export function upgradeSentence({
   if (applyLoop.state.old === undefined) return undefined;
   const old = host.view().membersBelow(1).join(', ');
   const reason =
-    old === '' ? 'it takes only a moment' : `waiting for ${old}, not known to run this version yet`;
+    old === '' ? 'try again in a moment' : `waiting for ${old}, not known to run this version yet`;
   return `the cluster is being upgraded: ${reason}`;
 }
 
@@ -29,8 +29,8 @@ export function upgradeRefusal(
 }
 
 /**
- * Does the directory hold what an old version has written, in its snapshot or behind it? The
- * first command tells: before it there is nothing, and behind an older one all may be old.
+ * Returns whether the snapshot, or the log after it, was written by version 0.1. Checking the first
+ * command is enough, because legacy commands never follow current ones.
  */
 export async function isOfBefore({
   state,
@@ -48,7 +48,7 @@ export async function isOfBefore({
   return false;
 }
 
-/** Finds objects in the log that an old snapshot knows of, and that no archive holds yet. */
+/** Scans the log to locate the unarchived journal entries that a 0.1 snapshot refers to. */
 export async function findOldPlaces({
   state,
   log,

@@ -10,29 +10,32 @@ import type { HostContext } from '../core/host-context.ts';
 import { logTimeNow } from '../core/log-time.ts';
 import { WaitingWorkers, type Want } from './waiting-workers.ts';
 
-/** A leader that takes no proposals now is asked again then. */
+/** Delay before retrying a rejected proposal. */
 const retryMs = 100;
-/** When this many wait, the next one is sent away. */
+/** Maximum number of waiting claim requests. Further ones get an empty response. */
 const waitingMax = 100_000;
 
-/** Whoever asks for workers: a client server, say, at the other end of a stream. */
+/** Receives the results of the claim requests of one connection, such as a gateway's stream. */
 export type DeskListener = {
-  /** The request has got jobs: those that the state holds under its id. */
+  /** The request has claimed jobs. They are stored in the replicated state under its `id`. */
   handed(id: string): void;
-  /** The request has got none, and waits no longer. */
+  /** The request has ended without claiming any jobs. */
   empty(id: string): void;
-  /** This server leads no more: whoever waits asks the next leader under the same id. */
+  /**
+   * This server lost leadership. The client resends its requests, with the same IDs, to the next.
+   */
   ended(leader: NodeId | undefined): void;
 };
 
 export type Desk = {
-  /** Somebody wants to work, and waits until there is something. */
+  /** Submits a claim request, which waits until jobs are available. */
   want(taker: TakerWanting): void;
-  /** It waits no longer: it is told what it has got by now, or that it is nothing. */
+  /** Ends the wait of a request. The listener receives the jobs claimed so far, or `empty`. */
   settle(id: string): void;
   /**
-   * Nobody is there any more. Jobs that were sent stay with their workers until their leases end:
-   * a worker that never got them looks the same as one that is cut off and works on them.
+   * Closes the connection. Jobs already sent stay claimed until their leases expire, because a
+   * worker that never received them is indistinguishable from a partitioned one that is running
+   * them.
    */
   close(): void;
 };
@@ -41,28 +44,28 @@ type Opened = { readonly listener: DeskListener; isClosed: boolean };
 type Waiter = Want<Opened>;
 
 /**
- * Hands out jobs, at the leader. Who waits is known to it alone, and costs no entries; one entry
- * gives to as many workers as there are jobs for, in the order in which they have come. While it is
- * on its way, others gather for the next.
+ * Assigns jobs to workers, on the leader. Waiting claim requests live only in the leader's memory
+ * and cost no log entries. One entry claims jobs for many requests, in arrival order; requests that
+ * arrive while it is in flight are batched into the next.
  *
- * What a worker has got stands in the state under the id of its request. So whatever happens to a
- * connection or a leader, who asks again under the same id gets the same, and nothing twice.
+ * Claims are stored in the replicated state under the request ID. A request resent after a
+ * reconnect or a leader change therefore gets the same jobs and never claims twice.
  */
 export class JobDispatcher {
   readonly #context: HostContext;
   readonly #waiting = new WaitingWorkers<Opened>();
-  /** Handed out by entries that are on their way. */
+  /** Requests whose claim is proposed but not applied yet. */
   readonly #promised = new Map<string, Waiter>();
-  /** Requests that wait no longer than for what is on its way. */
+  /** Requests that will stop waiting as soon as the claims in flight are applied. */
   readonly #settling = new Set<string>();
-  /** What they have got is on its way back. */
+  /** Requests whose jobs are being released by an entry in flight. */
   readonly #returning = new Set<string>();
   readonly #desks = new Set<Opened>();
   #order = 0;
-  /** The term in which this server hands out jobs; undefined while it does not. */
+  /** The term in which this server is dispatching, or undefined if it is not. */
   #term: number | undefined;
   #callOff: (() => void) | undefined;
-  /** When the first of the queues that wait for their rate may hand out more. */
+  /** Fires when the first rate-limited queue allows claims again. */
   #opening: { readonly atMs: number; readonly callOff: () => void } | undefined;
   #endings: (() => void)[] = [];
 
@@ -84,12 +87,12 @@ export class JobDispatcher {
     this.#opening?.callOff();
   }
 
-  /** Requests that wait for jobs here. */
+  /** Number of claim requests waiting on this server. */
   get waitingCount(): number {
     return this.#waiting.size + this.#promised.size;
   }
 
-  /** Those of them that would take jobs of a queue. */
+  /** Returns the number of claim requests waiting for `queue`. */
   waitingFor(queue: string): number {
     return this.#waiting.countFor(queue);
   }
@@ -110,8 +113,8 @@ export class JobDispatcher {
   }
 
   /**
-   * Proposes commands of clients. Jobs that they bring, and for which somebody waits, are handed
-   * out behind them by the same round.
+   * Proposes client commands. If they add jobs that workers are waiting for, a claim command is
+   * appended to the same batch, which saves a replication round.
    */
   propose(
     payloads: readonly Uint8Array[],
@@ -133,7 +136,7 @@ export class JobDispatcher {
     });
   }
 
-  /** Who wait for what the commands bring. */
+  /** Dequeues the requests that can claim the jobs these commands add. */
   #wantsOf(commands: readonly Command[]): readonly Waiter[] {
     if (this.#waiting.size === 0 || !this.#isServing) return [];
     const counts = newlyReady(commands, this.#state);
@@ -141,11 +144,11 @@ export class JobDispatcher {
   }
 
   #want(taker: TakerWanting, desk: Opened): void {
-    // It was on its way when this server was deposed. Kept until it leads again, it would have what
-    // another leader has given to the worker taken away, for there is nobody at the desk.
+    // The request was in transit when this server lost leadership. If it were kept until a
+    // re-election, its closed connection would release jobs that another leader gave to the worker.
     if (desk.isClosed) return;
     const { id } = taker;
-    // Whoever comes again, over another connection, has the place that it had.
+    // A request resent over another connection keeps its position in the queue.
     const known = this.#promised.get(id) ?? this.#waiting.get(id);
     this.#order += 1;
     const want = { order: known?.order ?? this.#order, taker, desk };
@@ -164,7 +167,7 @@ export class JobDispatcher {
 
   #settle(id: string): void {
     const want = this.#waiting.get(id);
-    // An older leader may have given it something that is not applied here yet.
+    // A previous leader may have claimed jobs for the request in an entry not yet applied here.
     const isOpen = this.#promised.has(id) || (want !== undefined && !this.#isServing);
     if (isOpen || (want !== undefined && this.#isThereWorkFor(want))) {
       this.#settling.add(id);
@@ -176,7 +179,7 @@ export class JobDispatcher {
     want.desk.listener.empty(id);
   }
 
-  /** It waits only because others are given theirs first. */
+  /** True if jobs are available and the request is only waiting for earlier claims to finish. */
   #isThereWorkFor({ taker }: Waiter): boolean {
     return taker.queues.some(queue => this.#claimableIn(queue) > 0);
   }
@@ -192,7 +195,7 @@ export class JobDispatcher {
     return this.#context.applyLoop.state.states[jobsSlot.name] as JobsState;
   }
 
-  /** It leads, and has applied all that those before it have handed out. */
+  /** True if this server is the leader and has applied all claims of previous leaders. */
   get #isServing(): boolean {
     const { host, applyLoop } = this.#context;
     const view = host.view();
@@ -220,7 +223,7 @@ export class JobDispatcher {
     this.#context.requests.propose([claimCommand(wants)], answer => this.#proposed(wants, answer));
   }
 
-  /** A queue that waits for its rate is looked at again when it may hand out more. */
+  /** Counts the claimable jobs of a queue. If the queue is rate-limited, sets a timer to retry. */
   #claimableIn(queue: string): number {
     const nowMs = logTimeNow(this.#context);
     const { count, opensAtMs } = roomIn(this.#state, queue, nowMs);
@@ -236,7 +239,7 @@ export class JobDispatcher {
     return count;
   }
 
-  /** The first who wait, as many as there are jobs for; they wait no more. */
+  /** Dequeues the oldest waiting requests, as many as the available jobs can serve. */
   #wantsFor(queues: Iterable<string>, jobsIn: (queue: string) => number): readonly Waiter[] {
     const wants: Waiter[] = [];
     for (const queue of [...queues]) {
@@ -253,7 +256,7 @@ export class JobDispatcher {
   #proposed(wants: readonly Waiter[], answer: RequestAnswer): void {
     if (answer.type === 'appended') {
       this.#context.requests.appliedAt(answer.position, isApplied => {
-        // Of what another leader has made of it, that one tells.
+        // After a leader change, the new leader reports the outcome instead.
         if (isApplied) this.#applied(wants);
       });
       return;
@@ -271,7 +274,7 @@ export class JobDispatcher {
     this.#look();
   }
 
-  /** There was nothing for them: they keep their places, if they are there still. */
+  /** Requeues requests that got no jobs at their original positions, unless they have ended. */
   #waitOn(wants: readonly Waiter[]): void {
     for (const { taker } of wants) {
       const want = this.#promised.get(taker.id);
@@ -282,11 +285,11 @@ export class JobDispatcher {
     }
   }
 
-  /** Tells a request what it has got; false when that is nothing. */
+  /** Delivers the jobs claimed under a request ID. Returns false if there are none. */
   #handIfClaimed(id: string): boolean {
     const want = this.#promised.get(id) ?? this.#waiting.get(id);
     if (want === undefined || this.#state.table.claimed(id).length === 0) return false;
-    // Who comes back a moment too late would be told of jobs that the next one is about to get.
+    // A request that reconnects during a release must not get jobs bound for another worker.
     if (this.#returning.has(id)) return false;
     this.#promised.delete(id);
     this.#settling.delete(id);
@@ -297,7 +300,7 @@ export class JobDispatcher {
     return true;
   }
 
-  /** The jobs of this request were never sent: the next worker gets them at once. */
+  /** Releases jobs that were claimed but never sent, so another worker gets them immediately. */
   #giveBack(id: string): void {
     const { requests, host } = this.#context;
     if (host.view().role !== 'leader') return;
@@ -313,7 +316,7 @@ export class JobDispatcher {
 
   #returned(id: string): void {
     this.#returning.delete(id);
-    // It may be back, and have them still: the leader could propose nothing.
+    // If the release was rejected, the request still holds its jobs and may have reconnected.
     this.#handIfClaimed(id);
   }
 
@@ -339,8 +342,8 @@ const commandOf = (operation: Operation): Uint8Array =>
   encodeCommand({ type: 'tick', idempotencyMaxBytes: undefined, operations: [operation] });
 
 /**
- * Jobs that can be handed out as soon as the commands are applied, by queue. What the settings of a
- * queue make of them is known only then.
+ * Counts, by queue, the jobs that will be claimable once the commands are applied. Queues with
+ * their own settings are skipped, because the effect of the settings is known only after apply.
  */
 function newlyReady(
   commands: readonly Command[],

@@ -5,31 +5,32 @@ import { type JobEvent, type JobsState, jobsSlot } from '../../machines/jobs/sta
 import type { AppliedItem, ReplicatedState } from '../../machines/runtime/replicated-state.ts';
 import type { Clock } from '../core/environment.ts';
 
-/** What is counted of a queue: jobs that were added, and those that came into a state. */
+/** A counted event: a job was added, entered a state or was removed. */
 export type JobMark = 'added' | JobState | 'removed';
 
-/** How many took no longer than each bound, and (the last) longer than all. */
+/** Bucket counts for `jobDurationBoundsMs`. The extra last bucket counts longer durations. */
 export type Durations = { readonly counts: number[]; readonly sumMs: number };
 export type QueueActivity = {
   readonly queue: string;
   readonly marks: Readonly<Partial<Record<JobMark, number>>>;
-  /** A second, over the last one and the last sixty. */
+  /** Jobs per second, over the last second and averaged over the last minute. */
   readonly rates: Readonly<
     Record<MeteredMark, { readonly lastSecond: number; readonly lastMinute: number }>
   >;
-  /** From being added to the first worker; from a worker to its result. */
+  /** Time from adding a job to its first claim. */
   readonly toStart: Durations;
+  /** Duration of the successful attempt. */
   readonly toDone: Durations;
 };
 
 const meteredMarks = ['added', 'claimed', 'done'] as const;
 type MeteredMark = (typeof meteredMarks)[number];
 const minuteSeconds = 60;
-/** What is older was applied before, and is only applied again. */
+/** Events older than this are assumed to come from log replay and are not counted. */
 const freshMs = 10_000;
 const queuesMax = 1000;
 
-/** Counts by the second, as far back as a minute. */
+/** Ring buffer of per-second counts for the last minute. */
 class SecondCounts {
   readonly #counts = new Array<number>(minuteSeconds + 1).fill(0);
   #second = 0;
@@ -40,7 +41,7 @@ class SecondCounts {
     this.#counts[place] = (this.#counts[place] ?? 0) + 1;
   }
 
-  /** Of the seconds that are over. */
+  /** Returns the rates over completed seconds, excluding the current one. */
   rates(second: number): { readonly lastSecond: number; readonly lastMinute: number } {
     this.#passTo(second);
     const [present, last] = [0, 1].map(ago => this.#counts[(second - ago) % this.#counts.length]);
@@ -89,13 +90,13 @@ class QueueMeter {
   }
 }
 
-/** Counts what becomes of jobs as it is applied here: for people, never for the protocol. */
+/** Collects job metrics as entries are applied. They are for monitoring only. */
 export class JobMeter {
   readonly #state: ReplicatedState;
   readonly #clock: Clock;
   readonly #queues = new Map<string, QueueMeter>();
   #staleTokens = 0;
-  /** The next event that was not looked at. */
+  /** Index of the next job event to count. */
   #place = 0;
   #newestJob = 0;
 
@@ -104,7 +105,7 @@ export class JobMeter {
     this.#clock = clock;
   }
 
-  /** Words of workers that had lost their jobs. */
+  /** Number of settle requests from workers that no longer held the job. */
   get staleTokens(): number {
     return this.#staleTokens;
   }
@@ -119,7 +120,7 @@ export class JobMeter {
     }
   }
 
-  /** Something has been applied. */
+  /** Counts the job events applied since the last call. */
   look(): void {
     const { events } = this.#jobs;
     for (let place = Math.max(this.#place, events.first); place < events.end; place += 1) {
@@ -173,7 +174,7 @@ export class JobMeter {
 
   #meterOf(queue: string): QueueMeter {
     const meter = this.#queues.get(queue) ?? new QueueMeter();
-    // The one that was used last is the last to go.
+    // Reinsert the queue to keep the map in least-recently-used order.
     this.#queues.delete(queue);
     this.#queues.set(queue, meter);
     const [oldest = queue] = this.#queues.keys();

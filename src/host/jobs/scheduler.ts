@@ -10,23 +10,23 @@ import { slotAfter, slotsBetween } from '../../machines/schedules/occurrences.ts
 import type { Scheduled } from '../../machines/schedules/schedule.ts';
 import type { HostContext } from '../core/host-context.ts';
 
-/** What is later than this was missed: nobody led then, or the clock has leapt. */
+/** A run that is later than this counts as missed, as after an outage or a clock jump. */
 const punctualMs = 10_000;
-/** A leader that takes no proposals now, or a queue that is full, is tried again then. */
+/** Delay before retrying when the proposal is rejected or the queue is full. */
 const retryMs = 1000;
-/** Clocks may be set, and timers cannot sleep for long. */
+/** Maximum timer delay, so that changes of the wall clock are noticed. */
 const sleepMaxMs = 60_000;
 
 /**
- * Proposes the jobs of schedules when it is time, at the leader and by its wall clock. What has
- * been due stands in the state: so each slot counts once, also when two leaders see it.
+ * On the leader, proposes the jobs of schedules when they are due by its wall clock. The last fired
+ * slot is replicated, so each slot fires once even if two leaders propose it.
  */
 export class Scheduler {
   readonly #context: HostContext;
   readonly #calendar: Calendar;
-  /** When each is due next, as long as it is the same. */
+  /** Caches the next due time of each schedule. A changed schedule is a new object. */
   readonly #next = new WeakMap<Scheduled, number>();
-  /** Proposed lately, and still the same: their queues are full, say. */
+  /** Schedules that were recently fired without effect, for example because the queue is full. */
   #tried = new WeakSet<Scheduled>();
   #looksAtMs = Number.POSITIVE_INFINITY;
   #seen: SchedulesState['schedules'] | undefined;
@@ -48,7 +48,7 @@ export class Scheduler {
     this.#callOff?.();
   }
 
-  /** Looks at all of them when one may be due, or they are not the same as last time. */
+  /** Fires the first due schedule. Scans only if one may be due or the schedules have changed. */
   #look(): void {
     const { host, applyLoop } = this.#context;
     const { states, level } = applyLoop.state;

@@ -1,15 +1,15 @@
 import { NumberedMap } from '../../common/collections/radix-map.ts';
 import type { TakerWanting } from '../../machines/jobs/worker-operations.ts';
 
-/** A request of a worker that has no jobs yet. */
+/** A worker's claim request that is waiting for jobs. */
 export type Want<Desk> = {
-  /** Its place among all who wait, which it keeps when there was nothing for it. */
+  /** Arrival number. A requeued request keeps it, and with it its position. */
   readonly order: number;
   readonly taker: TakerWanting;
   readonly desk: Desk;
 };
 
-/** Those who wait for jobs, in the order in which they have come, also queue by queue. */
+/** Waiting claim requests in arrival order, indexed by request ID and by queue. */
 export class WaitingWorkers<Desk> {
   readonly #byId = new Map<string, Want<Desk>>();
   readonly #byQueue = new Map<string, NumberedMap<Want<Desk>>>();
@@ -26,7 +26,7 @@ export class WaitingWorkers<Desk> {
     return [...this.#byId.values()];
   }
 
-  /** Queues for which somebody waits. */
+  /** Returns the names of the queues that have waiting requests. */
   queues(): Iterable<string> {
     return this.#byQueue.keys();
   }
@@ -58,7 +58,7 @@ export class WaitingWorkers<Desk> {
     }
   }
 
-  /** Takes the first who wait for a queue, as many as so many jobs are for. */
+  /** Removes and returns the oldest requests for `queue`, enough to claim `jobCount` jobs. */
   take(queue: string, jobs: number): Want<Desk>[] {
     const taken: Want<Desk>[] = [];
     for (let left = jobs; left > 0; ) {

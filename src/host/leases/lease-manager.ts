@@ -14,37 +14,37 @@ import { encodeCommand } from '../../machines/runtime/command.ts';
 import type { HostContext } from '../core/host-context.ts';
 import { LeaseCheckpointer } from './lease-checkpointer.ts';
 
-/** A leader that takes no proposals now is asked again then. */
+/** Delay before retrying a rejected proposal. */
 const retryMs = 100;
-/** Timers cannot sleep for longer than 24 days; this one looks again after one. */
+/** Node.js timers overflow after about 24 days, so longer waits are split into days. */
 const sleepMaxMs = 24 * 60 * 60 * 1000;
-/** A timer that fires so late: the process has stood still, and what was sent to it may wait. */
+/** A timer that fires this late indicates an event-loop stall: keep-alives may be unread. */
 const standstillMs = 100;
 /** After a leader change, holders have at least this long (at most their TTL) to renew. */
 const electionGraceMs = 1000;
 /** The same after an event-loop stall. Log time includes stalls, but not elections. */
 const stallGraceMs = 60_000;
 
-/** Deadlines of leases that are gone are swept out when they are the more part, beyond so many. */
+/** The heap is rebuilt when its stale deadlines outnumber the live ones by more than this. */
 const heapSlack = 1000;
 
 type Kept = {
   readonly lease: Lease;
   deadlineMs: number;
-  /** Its deadline in the heap, which is looked at again when it has come; undefined: it has. */
+  /** The deadline under which the lease is in the heap, or undefined if it is not in the heap. */
   queuedAtMs: number | undefined;
 };
-/** `ttlMs` is 0 for a lease that is over, or proposed to be. */
+/** `ttlMs` is 0 if the lease has ended or its expiry has been proposed. */
 export type KeptAlive = { readonly lease: number; readonly ttlMs: number };
 
 /**
- * Counts how long leases have left, at the leader and by its own clock. It proposes the end of
- * those whose time is over; only the log ends them.
+ * On the leader, tracks lease deadlines on the monotonic clock and proposes expiries. A lease ends
+ * only when that entry is applied.
  *
- * Never early: a lease has its full TTL when the log grants or renews it. After an election or a
- * stall it continues from its replicated deadline (see LeaseCheckpointer), or restarts if it has
- * none. What keeps a lease alive counts from the moment at which the request came in, and is
- * answered only by a leader that was none the less leader after it: the next one has begun later.
+ * A lease never expires early. It has its full TTL when a grant or renewal is applied. After an
+ * election or a stall it continues from its replicated deadline (see LeaseCheckpointer), or
+ * restarts if it has none. A keep-alive counts from its arrival, and is confirmed only if this
+ * server was still the leader after that, so any later leader starts counting later.
  */
 export class LeaseKeeper {
   readonly #context: HostContext;
@@ -53,12 +53,12 @@ export class LeaseKeeper {
   readonly #checkpointer: LeaseCheckpointer;
   #graceMs = electionGraceMs;
   #granted: PersistentMap<Lease> | undefined;
-  /** The term in which this server counts; undefined while it does not lead. */
+  /** The term in which this server is tracking deadlines, or undefined if it is not the leader. */
   #term: number | undefined;
   #timer:
     | { readonly atMs: number; readonly wakesAtMs: number; readonly callOff: () => void }
     | undefined;
-  /** They are proposed to end, by these entries; whoever keeps them alive now comes too late. */
+  /** Log index of the proposed expiry, by lease. Keep-alives for these leases are too late. */
   readonly #ending = new Map<number, LogIndex | undefined>();
   #unsubscribe = (): void => undefined;
 
@@ -68,7 +68,7 @@ export class LeaseKeeper {
   }
 
   start(): void {
-    // A leader applies an entry of its own before it does anything else: it is looked at then.
+    // This also covers elections, because a new leader first applies an entry of its own term.
     this.#unsubscribe = this.#context.requests.onAdvance(() => this.#look());
   }
 
@@ -78,32 +78,34 @@ export class LeaseKeeper {
     this.#callOff();
   }
 
-  /** What a lease has left; undefined where this server does not count, or there is none. */
+  /** Returns the time left on a lease, or undefined on a follower or for an unknown lease. */
   remainingMs(lease: number): number | undefined {
     this.#follow();
     const kept = this.#kept.get(lease);
     return kept && Math.max(0, Math.floor(kept.deadlineMs - this.#context.host.now()));
   }
 
-  /** The entry that is to end the lease. If it is lost, the lease goes on. */
+  /**
+   * Returns the log index of the lease's proposed expiry. If that entry is lost, the lease lives.
+   */
   endingAt(lease: number): LogIndex | undefined {
     return this.#ending.get(lease);
   }
 
-  /** The log knows no such lease: it has ended for good. */
+  /** True if the lease is not in the replicated state, so it has ended permanently. */
   isOver(lease: number): boolean {
     const { granted } = this.#context.applyLoop.state.states[leasesSlot.name] as LeasesState;
     return !granted.has(leaseKey(lease));
   }
 
-  /** Each lease that is alive has its full time from a moment on. */
+  /** Extends each live lease to its full TTL, counted from `fromMs`. */
   keepAlive(leases: readonly number[], fromMs: number): readonly KeptAlive[] {
     this.#follow();
     return leases.map(lease => {
       const kept = this.#ending.has(lease) ? undefined : this.#kept.get(lease);
       if (kept === undefined) return { lease, ttlMs: 0 };
       const { ttlMs } = kept.lease;
-      // It stands in the heap with its old deadline, and is put back when that has come.
+      // The heap keeps the old deadline. The lease is requeued when that deadline is popped.
       kept.deadlineMs = Math.max(kept.deadlineMs, fromMs + ttlMs);
       return { lease, ttlMs };
     });
@@ -122,15 +124,15 @@ export class LeaseKeeper {
     this.#checkpointer.schedule(this.#deadlines.first?.atMs);
   }
 
-  /** The timer should have woken us long ago: whatever comes first now, comes after a gap. */
+  /** True if the timer is overdue, which means that the event loop has stalled. */
   #hasStoodStill(): boolean {
     const { wakesAtMs = Number.POSITIVE_INFINITY } = this.#timer ?? {};
     return this.#context.host.now() - wakesAtMs > standstillMs;
   }
 
   /**
-   * Counts what the log has granted by now, from now on. What was counted in an older term is
-   * forgotten before anything else: whoever led in between may have promised more.
+   * Brings the tracked leases in line with the replicated state. Deadlines from an earlier term are
+   * discarded first, because another leader may have extended the leases since.
    */
   #follow(): void {
     const { host, applyLoop } = this.#context;
@@ -141,7 +143,7 @@ export class LeaseKeeper {
     if (role !== 'leader') return;
     const { appliedIndex, states } = applyLoop.state;
     if (this.#term === undefined) {
-      // Its own first entry stands behind all that others may have granted, renewed or ended.
+      // Wait for an entry of this term: it follows all lease changes made by previous leaders.
       if (host.view().positionAt(appliedIndex as LogIndex).term !== term) return;
       this.#term = term;
     }
@@ -177,7 +179,7 @@ export class LeaseKeeper {
     return Math.max(0, ttlMs - Math.max(this.#graceMs, deadlineMs - clock.nowMs));
   }
 
-  /** One that stands in the heap with an earlier deadline is put back when that has come. */
+  /** Starts a lease's TTL at `now`. An earlier heap deadline stays, and is requeued when popped. */
   #begin(lease: number, value: Lease, now: number): void {
     const deadlineMs = now + value.ttlMs;
     const { queuedAtMs } = this.#kept.get(lease) ?? {};
@@ -187,7 +189,7 @@ export class LeaseKeeper {
   }
 
   #queue(lease: number, kept: Kept): void {
-    // Most of what is revoked, or released, had long to live: it must not wait here for its end.
+    // Revoked leases often have distant deadlines, which would otherwise pile up in the heap.
     if (this.#deadlines.size > 2 * this.#kept.size + heapSlack) this.#sweep();
     kept.queuedAtMs = kept.deadlineMs;
     this.#deadlines.add({ atMs: kept.deadlineMs, lease });
@@ -238,7 +240,7 @@ export class LeaseKeeper {
     requests.propose([encodeCommand(command)], answer => {
       if (answer.type === 'appended') {
         for (const { lease } of leases) this.#ending.set(lease, answer.position.index);
-        // Applied or not, what is there then is looked at again.
+        // Recheck the leases whether or not the entry was applied.
         requests.appliedAt(answer.position, () => this.#settle(leases));
       } else {
         this.#settle(leases);
@@ -247,7 +249,7 @@ export class LeaseKeeper {
     });
   }
 
-  /** Those that were renewed meanwhile go on; the others are gone, or wait for the next attempt. */
+  /** Requeues the leases that still exist: they were renewed, or their expiry must be retried. */
   #settle(leases: readonly { readonly lease: number }[]): void {
     for (const { lease } of leases) {
       if (!this.#ending.delete(lease)) continue;
@@ -270,7 +272,7 @@ export class LeaseKeeper {
     this.#timer = { atMs, wakesAtMs: host.now() + delayMs, callOff };
   }
 
-  /** Holders may have spoken while nobody listened here. */
+  /** Discards all deadlines after a stall, during which keep-alives may have gone unread. */
   #beginAnew(): void {
     this.#graceMs = stallGraceMs;
     this.#granted = undefined;

@@ -4,25 +4,25 @@ import type { HostContext } from '../core/host-context.ts';
 import { noteOf } from './node-status.ts';
 
 const sampleEveryMs = 100;
-/** Older facts prove nothing any more. */
+/** One minute of samples. Older facts no longer extend the lease. */
 const samplesMax = 600;
-/** An agent that says nothing for so long is gone. */
+/** An agent that has not reported for this long is considered down. */
 const agentSilentMs = 5000;
 
 /**
- * For how long this server may run services without hearing more.
+ * Computes how long this server may keep running services before it must stop them (fencing).
  *
- * It counts from the moment at which it wrote its newest fact that the log has seen, and the log
- * gives its services to others only when it has seen none that is newer for longer than that. So it
- * does not matter who leads, how late an entry is applied here, or whether this server still hears
- * anybody: an entry that is an hour old names a fact that is an hour old.
+ * The lease starts when this server wrote its newest fact that is recorded in the log. The services
+ * are reassigned only after no newer fact has been recorded for longer than the lease. This holds
+ * regardless of leader changes, apply lag and partitions: an entry applied an hour late refers to a
+ * fact that is an hour old.
  */
 export class NodeLease {
   readonly #context: HostContext;
-  /** How far our facts had come at some moments, the newest last. */
+  /** Periodic samples of this server's fact sequence number, oldest first. */
   readonly #samples: { readonly sequence: number; readonly atMs: number }[] = [];
   #callOff: (() => void) | undefined;
-  /** Undefined while no agent is there. */
+  /** The agent's last reported status, or undefined while no agent is running. */
   #standing: NodeStanding | undefined;
   #saidAtMs = 0;
 
@@ -35,7 +35,7 @@ export class NodeLease {
     this.#callOff = undefined;
   }
 
-  /** How its agent finds this server; it says so again and again, as long as it is there. */
+  /** Publishes the node status by gossip. The agent reports it periodically while it runs. */
   say(standing: NodeStanding): void {
     this.#standing = standing;
     this.#saidAtMs = this.#context.host.now();
@@ -43,20 +43,20 @@ export class NodeLease {
     if (this.#callOff === undefined) this.#sample();
   }
 
-  /** Undefined while the log has seen no fact of this boot. */
+  /** Returns the start of the lease, or undefined if the log has no fact of this incarnation. */
   #provenAtMs(): number | undefined {
     const { host, applyLoop } = this.#context;
     const { id, incarnation } = host.view().identity;
     const { nodes } = applyLoop.state.states[servicesSlot.name] as ServicesState;
     const known = nodes.get(id);
     if (known?.incarnation !== incarnation || known.isLost) return undefined;
-    // Written after the last moment at which our facts had not come so far.
+    // The fact was written after the last sample with a lower sequence number: a safe lower bound.
     const sample = this.#samples.findLast(({ sequence }) => sequence < known.sequence);
     const isTrusted = sample !== undefined && sample.atMs >= host.view().clockTrustedSince;
     return isTrusted ? sample.atMs : undefined;
   }
 
-  /** 0 when nothing may run here. */
+  /** Returns the time left on the lease. At 0, no service may run on this server. */
   remainingMs(): number {
     const { host, applyLoop } = this.#context;
     const { policy } = applyLoop.state.states[servicesSlot.name] as ServicesState;
@@ -67,7 +67,7 @@ export class NodeLease {
   #sample(): void {
     const { host, timers } = this.#context;
     if (this.#standing !== undefined && host.now() - this.#saidAtMs > agentSilentMs) {
-      // Nobody is there who could start anything. What runs may run on.
+      // Advertise no drivers, so that nothing new is placed here. Running instances may continue.
       const note = noteOf({ ...this.#standing, drivers: [] });
       this.#standing = undefined;
       host.dispatch({ type: 'note', note });

@@ -7,19 +7,19 @@ import { type ServicesState, servicesSlot } from '../../machines/services/state.
 import type { HostContext } from '../core/host-context.ts';
 import { noteOf, standingIn } from './node-status.ts';
 
-/** While services run, the log hears of their nodes so often. */
+/** Interval at which node liveness is recorded in the log while services are running. */
 const renewEveryMs = 1000;
-/** Whoever has not looked for longer than this stood still, and could not hear anybody. */
+/** A longer gap between polls means that the leader itself stalled and received nothing. */
 const standstillMs = 3 * renewEveryMs;
 
 /**
- * Tells the log which nodes are heard, at the leader: once a second while anything runs, and when
- * somebody has something new to say. The log decides who is lost.
+ * On the leader, records node liveness and status in the log: every second while any instance
+ * exists, and otherwise only on changes. The services state machine decides which nodes are lost.
  */
 export class NodeKeeper {
   readonly #context: HostContext;
   #lookedAtMs = Number.NEGATIVE_INFINITY;
-  /** How far the fact of each server had come at the last look. */
+  /** The fact sequence number of each server at the previous poll. */
   #heard: ReadonlyMap<NodeId, number> = new Map();
   #callOff: (() => void) | undefined;
 
@@ -53,19 +53,21 @@ export class NodeKeeper {
     this.#heard = new Map(facts.map(({ owner, sequence }) => [owner, sequence]));
     const isNews = facts.some(({ owner, incarnation, sequence, note }) => {
       const known = nodes.get(owner);
-      // One that runs no services is lost to them, and its heartbeats are no news.
+      // A server without an agent stays marked as lost, so its heartbeats are not a change.
       const said = standingIn(note);
       const isBack = said !== undefined || known?.standing !== undefined;
       if (known?.isLost === true) return isBack && isNewer({ incarnation, sequence }, known);
-      // Nothing is given to one that is silent, once the log knows.
+      // Record a silent node, so that no new instances are placed on it.
       const isSilent = known !== undefined && heardBefore.get(owner) === sequence;
       return isSilent || hasChanged(known?.standing, said);
     });
-    // What does not come through is said again in a second.
+    // A failed proposal is retried by the next poll.
     if (instances.size > 0 || isNews) this.#say(hasSlept, () => undefined);
   }
 
-  /** Whoever asks after a proof of the leadership has just heard a majority. */
+  /**
+   * Records the status of all nodes now. Called after a quorum round, when their facts are fresh.
+   */
   sayNow(): Promise<void> {
     return new Promise(resolve => {
       if (this.#isInOffice) this.#say(this.#hasSlept, resolve);
@@ -78,7 +80,7 @@ export class NodeKeeper {
     return host.view().role === 'leader' && applyLoop.state.level >= services.since;
   }
 
-  /** Then it may not have read yet what others have said meanwhile. */
+  /** After a stall, messages from healthy nodes may still be unread. */
   get #hasSlept(): boolean {
     return this.#context.host.now() - this.#lookedAtMs > standstillMs;
   }
@@ -106,7 +108,7 @@ type Stamp = Pick<Fact, 'incarnation' | 'sequence'>;
 const isNewer = (fact: Stamp, known: Stamp): boolean =>
   fact.incarnation !== known.incarnation || fact.sequence > known.sequence;
 
-/** Something that changes where services go, or how they are reached; loads waver by a level. */
+/** Detects status changes that affect placement or routing. Ignores small load fluctuations. */
 function hasChanged(known: NodeStanding | undefined, said: NodeStanding | undefined): boolean {
   if (known === undefined || said === undefined) return known !== said;
   const { level, cpuMille, memoryMille, shownEpoch } = known;

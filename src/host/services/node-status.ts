@@ -1,12 +1,12 @@
 import { decode, encode } from '../../common/codec/codec.ts';
 import { type NodeStanding, standingShape } from '../../machines/services/node.ts';
 
-/* What a server says of itself as a place for services, as it stands in its fact. */
+/* Encodes a node's status for the `note` field of its gossip fact. */
 
 export const noteOf = (standing: NodeStanding): string =>
   encode(standingShape, standing).toString('latin1');
 
-/** Undefined: it runs none, or says it in words of a newer version. */
+/** Returns undefined if the node runs no agent or uses the format of a newer version. */
 export function standingIn(note: string | undefined): NodeStanding | undefined {
   if (note === undefined) return undefined;
   try {

@@ -6,10 +6,10 @@ import { rotateIfFull } from '../../common/platform/rotate-file.ts';
 import { mebibyte } from '../../common/types.ts';
 
 const flushEveryMs = 500;
-/** Then it begins anew, and the one before is kept. */
+/** Size at which the file is rotated. One previous file is kept. */
 const fileMaxBytes = 10 * mebibyte;
 
-/** Rows of measurements, which nobody waits for. */
+/** Buffers rows of measurements and appends them to a CSV file in the background. */
 export class CsvFile {
   readonly #path: string;
   readonly #header: string;
@@ -38,7 +38,7 @@ export class CsvFile {
     const rows = this.#rows;
     this.#rows = [];
     if (rows.length === 0) return;
-    // A disk that takes no measurements is no reason to serve nobody.
+    // Ignore write errors: losing measurements must not stop the server.
     this.#writing = this.#writing.then(() => this.#write(rows.join(''))).catch(() => undefined);
   }
 

@@ -3,25 +3,25 @@ import type { Foreigner } from '../../transport/peer/transport.ts';
 export type MetForeigner = Foreigner & { readonly lastMetWallMs: number };
 type RememberedForeigner = MetForeigner & { readonly toldAtMs: number };
 
-/** Anybody may knock: the oldest are forgotten. */
+/** Any host can connect, so the list is bounded. The least recently seen peer is evicted. */
 const rememberedMax = 16;
-/** They come all the time, or never: each is told this often. */
+/** Foreign peers retry constantly, so each is logged at most once per interval. */
 const tellIntervalMs = 60_000;
-/** Who was not met for so long has gone, or the file was corrected. */
+/** A peer not seen for this long has stopped or been reconfigured, and is no longer listed. */
 const forgetAfterMs = 5 * tellIntervalMs;
 
-/** Servers of other clusters that were met lately: an address in some file is wrong. */
+/** Tracks recently seen servers of other clusters, which indicate a misconfigured address. */
 export class Foreigners {
   readonly #met = new Map<string, RememberedForeigner>();
 
-  /** Takes note of one, and says whether it is to be told. */
+  /** Records contact with a foreign peer and returns whether it should be logged. */
   note(foreigner: Foreigner, nowMs = Date.now()): boolean {
     const { server, clusterId, isAnswer } = foreigner;
     const key = JSON.stringify([server, clusterId, isAnswer]);
     const known = this.#met.get(key);
     const isNews = known === undefined || nowMs - known.toldAtMs >= tellIntervalMs;
     const toldAtMs = isNews ? nowMs : known.toldAtMs;
-    // The newest stand last.
+    // Reinsert the peer to keep the map ordered by last contact.
     this.#met.delete(key);
     this.#met.set(key, { ...foreigner, lastMetWallMs: nowMs, toldAtMs });
     const [oldest] = this.#met.keys();

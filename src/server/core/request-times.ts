@@ -6,14 +6,14 @@ import type { Decision } from '../../machines/services/state.ts';
 import { CsvFile } from './csv-file.ts';
 
 const sampleEveryMs = 1000;
-/** Of what never comes to its end, only the newest is kept. */
+/** Maximum number of unfinished requests that are tracked. The oldest are dropped. */
 const waitingMax = 10_000;
 
-/** An entry of the log on its way through this server; points in time are milliseconds. */
+/** Timestamps of a log entry on this server, from `performance.now()`. */
 type Way = {
-  /** It is in our log, but not on our disk. */
+  /** When the entry was appended to the log, before it was persisted. */
   readonly arrivedAtMs: number;
-  /** At the leader: how long the request took until then. */
+  /** On the leader, the time from receiving the request to appending it. */
   readonly elaborationMs: number | undefined;
   persistedAtMs: number | undefined;
   committedAtMs: number | undefined;
@@ -30,8 +30,8 @@ type Phase =
   | 'TransfertReq';
 
 /**
- * How long each phase of a request for services takes here, each measured where it happens. The
- * number of a request is that of its entry in the log: the same on all servers.
+ * Measures the phases of service requests on this server and writes them to CSV files. A request is
+ * identified by its log index, which is the same on all servers.
  */
 export class RequestTimes {
   readonly #server: string;
@@ -39,13 +39,13 @@ export class RequestTimes {
   readonly #resources: CsvFile;
   readonly #sampler = new LoadSampler(undefined);
   readonly #timer: NodeJS.Timeout;
-  /** By their numbers. */
+  /** Keyed by log index. */
   readonly #ways = new Map<number, Way>();
   #applyingSinceMs = 0;
   #voteMs: number | undefined;
-  /** Requests whose decisions are not in the file yet, with the number of their last one. */
+  /** Requests not yet in the decision file, each with the number of its last decision. */
   #unwritten: { readonly request: number; readonly decided: number }[] = [];
-  /** By instance: its request, for an agent that has not got it yet. */
+  /** Requests that the local agent has not received yet, by instance ID. */
   readonly #unsent = new Map<string, { readonly request: number; readonly sinceMs: number }>();
 
   constructor(root: string, server: string) {
@@ -65,7 +65,7 @@ export class RequestTimes {
     await Promise.all([this.#phases.close(), this.#resources.close()]);
   }
 
-  /** This leader has put a request into its log, which had come to it at that moment. */
+  /** Records that this leader has appended a request that it received at `receivedAtMs`. */
   proposed(index: number, receivedAtMs: number): void {
     this.#arrived(index, performance.now() - receivedAtMs);
   }
@@ -93,7 +93,7 @@ export class RequestTimes {
     this.#applyingSinceMs = performance.now();
   }
 
-  /** The entry has taken effect here, with these decisions; loads were so old by then. */
+  /** Writes the timings of an applied entry. `loadAgeMs` is the age of the load reports used. */
   applied(index: number, decisions: readonly Decision[], loadAgeMs: number | undefined): void {
     const nowMs = performance.now();
     const way = this.#ways.get(index);
@@ -117,7 +117,7 @@ export class RequestTimes {
     }
   }
 
-  /** All decisions up to that one are in the file for people. */
+  /** Records that all decisions up to number `decided` are in the decision file. */
   written(decided: number, tookMs: number): void {
     const isWritten = (one: { readonly decided: number }): boolean => one.decided <= decided;
     for (const { request } of this.#unwritten.filter(isWritten)) {
@@ -126,7 +126,7 @@ export class RequestTimes {
     this.#unwritten = this.#unwritten.filter(one => !isWritten(one));
   }
 
-  /** Our agent has said how loaded we are, and was told what to run. */
+  /** Records that the local agent has reported its load and received its assignments. */
   answered({ duties }: QueryAnswer<'services.duties'>, askedAtMs: number): void {
     const nowMs = performance.now();
     this.#voteMs = nowMs - askedAtMs;

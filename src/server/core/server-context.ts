@@ -9,32 +9,34 @@ import type { TextRecords } from '../mirrors/text-mirror.ts';
 import type { Foreigners } from './foreign-peers.ts';
 import type { RequestTimes } from './request-times.ts';
 
-/** The parts of a running server that work together: its host, and the doors of it. */
+/** The components of a running server that its RPC handlers use. */
 export type ServerContext = CreatedHost & {
-  /** The cluster of this server, as of now. */
+  /** Returns the current identity of this server's cluster. */
   readonly cluster: () => ClusterReference;
   /** Logs an unexpected error that failed one request. */
   readonly onRequestError: (error: unknown) => void;
   readonly foreigners: Foreigners;
   readonly nodeId: NodeId;
   readonly startedAtWallMs: number;
-  /** Posted objects that are no longer in the log. */
+  /** Holds the journal entries that were compacted out of the log. */
   readonly archive: JournalArchive;
   readonly transport: Transport;
-  /** Messages that were dropped or delayed because somebody wanted it so. */
+  /** Counts of the messages dropped or delayed by fault injection. */
   readonly troubles: TroubleCounts;
-  /** Undefined where no records are kept for people. */
+  /** Undefined if the text mirror is disabled. */
   readonly textRecords: TextRecords | undefined;
-  /** Undefined where nobody wants to know. */
+  /** Undefined if request timing is disabled. */
   readonly requestTimes: RequestTimes | undefined;
-  /** Who has a stream for acknowledgements open. */
+  /** Clients that have an acknowledgement stream open. */
   readonly callers: Set<Caller>;
-  /** What the configuration file wants of the members and has not got yet, with the reason. */
+  /**
+   * Membership changes from the configuration file that are still pending, each with its reason.
+   */
   openChanges: readonly string[];
-  /** It lost a part of its log, and does not hold again what a leader has confirmed. */
+  /** True after part of the log was lost, until this server has caught up with a leader. */
   readonly isRecovering: () => boolean;
-  /** Names of files that cannot be read, and of what is missing without one. */
+  /** Returns the names of corrupt files, and descriptions of missing data that has no file. */
   readonly damagedFiles: () => readonly string[];
-  /** New writes find no room here. */
+  /** True while the disk has no space for new writes. */
   readonly isDiskFull: () => boolean;
 };
