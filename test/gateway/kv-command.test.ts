@@ -83,7 +83,7 @@ test('flags that are unknown, repeated or odd are one sentence', t => {
   const kinds = {
     limit: 'number',
     order: ['up', 'down'],
-    bare: 'nothing',
+    bare: 'boolean',
     ttl: 'seconds',
   } as const;
   const cases: readonly (readonly [string, RegExp])[] = [

@@ -56,8 +56,8 @@ const listFlags = {
   ...rangeFlags,
   revision: 'number',
   limit: 'number',
-  'keys-only': 'nothing',
-  'count-only': 'nothing',
+  'keys-only': 'boolean',
+  'count-only': 'boolean',
   sort: ['key', 'version', 'create-revision', 'mod-revision', 'value'],
   order: ['ascend', 'descend'],
   'min-mod-revision': 'number',
@@ -71,7 +71,7 @@ const kvCommands: Readonly<Record<string, KvCommand>> = {
     usage: 'SET key value [--ttl SECONDS | --lease NUMBER] [--prev]',
     help: 'puts a value under a key; with --prev tells what was there',
     words: { min: 2, max: 2 },
-    flags: { ttl: 'seconds', lease: 'number', prev: 'nothing' },
+    flags: { ttl: 'seconds', lease: 'number', prev: 'boolean' },
     async run(keys, [key = '', value = ''], { ttl, lease, prev = false }) {
       if (ttl !== undefined && lease !== undefined) {
         throw new WrongUsage('--ttl is given beside --lease: a key hangs on one of them');

@@ -1,3 +1,4 @@
+import { parseArgs } from 'node:util';
 import { suggestion } from '../../common/errors/did-you-mean.ts';
 
 /** A line that is no command; the message tells how it should look. */
@@ -6,10 +7,10 @@ export class WrongUsage extends Error {
 }
 
 /** What stands behind a flag: nothing, a text, a whole number from 1, seconds, or one of these. */
-type FlagKind = 'nothing' | 'text' | 'number' | 'seconds' | readonly string[];
+type FlagKind = 'boolean' | 'text' | 'number' | 'seconds' | readonly string[];
 export type FlagKinds = Readonly<Record<string, FlagKind>>;
 export type Flags<Kinds extends FlagKinds> = {
-  readonly [Name in keyof Kinds]?: Kinds[Name] extends 'nothing'
+  readonly [Name in keyof Kinds]?: Kinds[Name] extends 'boolean'
     ? true
     : Kinds[Name] extends 'number' | 'seconds'
       ? number
@@ -28,25 +29,32 @@ export function splitFlags<Kinds extends FlagKinds>(
 ): { readonly words: readonly string[]; readonly flags: Flags<Kinds> } {
   const words: string[] = [];
   const flags: Record<string, unknown> = {};
-  const rest = [...given];
-  for (let word = rest.shift(); word !== undefined; word = rest.shift()) {
-    if (word === '--') words.push(...rest.splice(0));
-    else if (word.startsWith('--')) {
-      const [name, value] = readFlag(word.slice(2), kinds, rest);
-      if (flags[name] !== undefined) throw new WrongUsage(`--${name} is given more than once`);
-      flags[name] = value;
-    } else words.push(word);
+  for (const token of tokenize(given, kinds)) {
+    if (token.kind === 'positional') words.push(given[token.index] ?? '');
+    if (token.kind !== 'option') continue;
+    const { name } = token;
+    const text = token.inlineValue === false ? given[token.index + 1] : token.value;
+    const value = valueFor(name, kindOf(name, kinds), text);
+    if (flags[name] !== undefined) throw new WrongUsage(`--${name} is given more than once`);
+    flags[name] = value;
   }
   return { words, flags: flags as Flags<Kinds> };
 }
 
-/** Its value stands in the word, behind `=`, or is the next one. */
-function readFlag(word: string, kinds: FlagKinds, rest: string[]): readonly [string, unknown] {
-  const [, name = '', inWord] = /^([^=]*)(?:=(.*))?$/s.exec(word) ?? [];
-  const kind = kindOf(name, kinds);
-  if (kind !== 'nothing') return [name, valueFor(name, kind, inWord ?? rest.shift())];
-  if (inWord !== undefined) throw new WrongUsage(`--${name} takes no value`);
-  return [name, true];
+/**
+ * Classifies the arguments. Those that do not start with `--` are blanked, because `parseArgs`
+ * would treat a value such as `-5` as a short flag. The caller reads them back by index.
+ */
+function tokenize(args: readonly string[], kinds: FlagKinds) {
+  const options = Object.entries(kinds).map(
+    ([name, kind]) => [name, { type: kind === 'boolean' ? 'boolean' : 'string' }] as const,
+  );
+  return parseArgs({
+    args: args.map(arg => (arg.startsWith('--') ? arg : '')),
+    options: Object.fromEntries(options),
+    strict: false,
+    tokens: true,
+  }).tokens;
 }
 
 function kindOf(name: string, kinds: FlagKinds): FlagKind {
@@ -57,7 +65,11 @@ function kindOf(name: string, kinds: FlagKinds): FlagKind {
   throw new WrongUsage(`there is no --${name} here${known}${suggestion(name, names)}`);
 }
 
-function valueFor(name: string, kind: Exclude<FlagKind, 'nothing'>, text: string | undefined) {
+function valueFor(name: string, kind: FlagKind, text: string | undefined) {
+  if (kind === 'boolean') {
+    if (text === undefined) return true;
+    throw new WrongUsage(`--${name} takes no value`);
+  }
   if (text === undefined) throw new WrongUsage(`the value of --${name} is missing`);
   if (kind === 'text') return text;
   if (kind === 'number') {

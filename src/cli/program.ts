@@ -1,0 +1,52 @@
+import { Command } from 'commander';
+import { version } from '../common/platform/package.ts';
+import { assertPosixPlatform } from '../common/platform/supported-platform.ts';
+import { knownLevel } from '../machines/runtime/transaction.ts';
+import { addBackupCommands } from './backup/commands.ts';
+import { addClusterCommands } from './cluster/commands.ts';
+import { addJobCommands } from './jobs/commands.ts';
+import { addKvCommands } from './kv/commands.ts';
+import { addRunCommands } from './run/commands.ts';
+import { addServiceCommands } from './services/commands.ts';
+import { addToolCommands } from './tools/commands.ts';
+
+/**
+ * Builds the command tree without parsing arguments. Each action imports its implementation on
+ * demand, which keeps startup fast.
+ */
+export function createProgram(): Command {
+  const program = new Command('gossip-raft')
+    .description('a replicated log that gossips, and the client server in front of it')
+    .version(
+      `${version} (commands up to level ${knownLevel})`,
+      '-V, --version',
+      'tell the version, and which commands of the log it knows',
+    )
+    .configureOutput({ outputError: (text, write) => write(sentenceOf(text)) })
+    .hook('preAction', checkPlatform)
+    .showSuggestionAfterError();
+  addRunCommands(program);
+  addKvCommands(program);
+  addJobCommands(program);
+  addServiceCommands(program);
+  addClusterCommands(program);
+  addBackupCommands(program);
+  addToolCommands(program);
+  return program;
+}
+
+/** What commander says, as one sentence like all others. */
+function sentenceOf(text: string): string {
+  const lines = text.trim().split('\n');
+  const [first = '', ...more] = lines.map(line => line.replace(/^error: /, '').replace(/\.$/, ''));
+  return `gossip-raft: ${[first, ...more.map(line => line.replace(/^\(?/, '('))].join(' ')}\n`;
+}
+
+/** These commands fsync directories or signal process groups. */
+const posixCommands = ['server', 'dev', 'evaluate', 'backup', 'restore', 'recover', 'worker'];
+
+/** Rejects a command that cannot work on this operating system before it changes anything. */
+function checkPlatform(_program: Command, command: Command): void {
+  const name = posixCommands.find(one => one === command.name() || one === command.parent?.name());
+  if (name !== undefined) assertPosixPlatform(`the command "${name}"`);
+}
