@@ -5,118 +5,118 @@ type Words = readonly [code: RequestProblemCode, detail: string, hint: string];
 const problems: Readonly<Record<string, Words>> = {
   notANumber: [
     'notANumber',
-    'the value is not a decimal whole number',
-    'Put a number such as 0 under the key first.',
+    'the stored value is not a number (expected a decimal integer)',
+    'Set the key to an integer such as 0 first.',
   ],
   outOfRange: [
     'notANumber',
-    'the sum does not fit into 64 bits',
-    'Start again from a smaller value.',
+    'the result does not fit in a 64-bit integer',
+    'Use a smaller increment, or reset the key.',
   ],
   lockHeld: [
     'lockHeld',
-    'somebody else holds the lock',
-    'Try again later: it is released or expires. Or wait for it: {"waitMs":30000}.',
+    'the lock is held by another holder',
+    'Retry after the lock is released or expires, or wait for it with {"waitMs":30000}.',
   ],
   lineTooLong: [
     'lockHeld',
-    'somebody else holds the lock, and too many wait for it already',
+    'the lock is held by another holder and its wait queue is full',
     'Try again later.',
   ],
   staleToken: [
     'staleToken',
-    'the lock is not held under this token: it has expired, or somebody else holds it',
-    'Acquire the lock again, and check what you were about to do.',
+    'the lock is not held with this fencing token: it has expired or has another holder',
+    'Acquire the lock again, then re-read the data it protects.',
   ],
   leaseNotFound: [
     'leaseNotFound',
-    'there is no such lease: it has ended, and what hung on it is gone',
-    'POST /v1/leases grants a new one.',
+    'there is no such lease: it expired, was revoked or never existed',
+    'Grant a new lease with POST /v1/leases. Keys and locks are deleted with their lease.',
   ],
   leaseIsPrivate: [
     'leaseIsPrivate',
-    'the lease was made for a single key or lock, and takes nothing else',
-    'POST /v1/leases grants one that takes many.',
+    'the lease is private to one key or lock, so nothing else can be attached to it',
+    'Grant a shared lease with POST /v1/leases.',
   ],
   jobNotHeld: [
     'staleToken',
-    'the token does not hold the job: it is settled, or was lost in time',
-    'Nothing was changed. Stop working on it, and claim another one.',
+    'the token does not hold the job: the attempt has ended or its lease has expired',
+    'Nothing was changed. Stop working on this job and claim another.',
   ],
   tooManySchedules: [
     'tooManySchedules',
-    'there are as many schedules as there may be',
-    'Remove one that nobody needs: GET /v1/schedules lists them.',
+    'the cluster has reached the maximum number of schedules',
+    'Delete an unused schedule. List them with GET /v1/schedules.',
   ],
   deploymentNotFound: [
     'deploymentNotFound',
     'there is no such deployment',
-    'GET /v1/deployments lists them.',
+    'List the deployments with GET /v1/deployments.',
   ],
   serviceNotFound: [
     'deploymentNotFound',
     'the deployment has no such service',
-    'GET /v1/deployments/{name} shows its services.',
+    'List its services with GET /v1/deployments/{name}.',
   ],
   instanceNotFound: [
     'deploymentNotFound',
     'there is no such instance',
-    'GET /v1/deployments/{name} shows what runs.',
+    'List the instances with GET /v1/deployments/{name}.',
   ],
-  nodeNotFound: ['nodeNotFound', 'there is no such node', 'GET /v1/nodes lists them.'],
+  nodeNotFound: ['nodeNotFound', 'there is no such node', 'List the nodes with GET /v1/nodes.'],
   notSettled: [
     'cannotMove',
-    'the instance is not well, is being replaced, or the one before it has not ended yet',
-    'Try again when GET /v1/deployments/{name} shows it healthy, and alone.',
+    'the instance is not running, is being replaced, or its predecessor has not stopped yet',
+    'Retry when GET /v1/deployments/{name} shows it healthy with no replacement in progress.',
   ],
   tooManyPorts: [
     'aborted',
-    'all deployments together publish at most 500 ports',
-    'Let one service take what comes for several, or remove what nobody needs.',
+    'the cluster can publish at most 500 ports across all deployments',
+    'Put several services behind one port, or remove unused deployments.',
   ],
   graceTooShort: [
     'badParameter',
-    '"graceMs" must be at least one and a half times "fenceMs", and half a second',
-    'Servers must have ended everything before others begin it: GET /v1/placement shows both.',
+    '"graceMs" must be at least 1.5 * "fenceMs" + 500',
+    'A lost node must stop its instances before they are rescheduled. See GET /v1/placement.',
   ],
   tooManyInstances: [
     'aborted',
-    'all servers together take at most 10,000 instances',
-    'Remove what nobody needs: GET /v1/deployments lists them.',
+    'the cluster can run at most 10,000 instances',
+    'Scale down or remove a deployment. List them with GET /v1/deployments.',
   ],
   nothingBefore: [
     'cannotMove',
-    'the deployment was never anything else',
-    'Deploy what it shall be.',
+    'the deployment has no previous version to roll back to',
+    'Deploy the version you want instead.',
   ],
   answerTooLarge: [
     'tooLarge',
-    'the values that it would answer with are larger than 64 KiB together',
-    'Read large values with GET /v1/kv/{key}?revision=, at the revision of the answer.',
+    'the values in the response would exceed 64 KiB in total',
+    'Read large values separately with GET /v1/kv/{key}?revision=.',
   ],
   rangeTooLarge: [
     'rangeTooLarge',
-    'the range has more keys than one operation may touch',
+    'the range contains too many keys for one operation',
     'Split it into narrower ranges.',
   ],
   reservedKey: [
     'badParameter',
-    "the key begins with a zero byte; such keys are the cluster's own",
-    'Choose another one.',
+    'the key begins with a zero byte, which is reserved for internal keys',
+    'Choose another key.',
   ],
   futureRevision: [
     'futureRevision',
-    'the revision is not there yet',
-    'Use a revision that an answer has named.',
+    'the revision does not exist yet',
+    'Use a revision from an earlier response.',
   ],
 };
 
-/** Reasons that come with a number, or with words. */
+/** Abort reasons that carry an argument after a space, such as `lowPort 80`. */
 const detailed: Readonly<Record<string, (detail: string) => Words>> = {
   nowhereToGo: reasons => [
     'cannotMove',
-    `the instance cannot go there: ${reasons}`,
-    'Name another node, or none: GET /v1/nodes shows them.',
+    `the instance cannot be moved: ${reasons}`,
+    'Choose another node from GET /v1/nodes, or omit the target node.',
   ],
   noDriver: (said): Words => {
     const [driver, ...note] = said.split(' ');
@@ -124,45 +124,45 @@ const detailed: Readonly<Record<string, (detail: string) => Words>> = {
     return [
       'cannotRun',
       `no server has the driver ${driver}${why}`,
-      'GET /v1/nodes shows what each can run; "workloads" of the configuration allows it.',
+      'GET /v1/nodes lists the drivers. Enable one under "workloads" in the configuration.',
     ];
   },
   doublePort: port => [
     'portTaken',
-    `the port ${port} is published already`,
-    'Choose another one, or remove the deployment that has it: GET /v1/deployments lists them.',
+    `port ${port} is already published`,
+    'Choose another port, or remove the deployment that uses it (see GET /v1/deployments).',
   ],
   lowPort: port => [
     'portTaken',
-    `the port ${port} belongs to the system: those from 1024 on can be published`,
-    'Choose another one.',
+    `port ${port} is privileged and cannot be published`,
+    'Choose a port of 1024 or higher.',
   ],
   idConflict: place => [
     'idConflict',
-    `${place === '' ? 'it' : jobAt(place)} has the id of a job with another queue, type or payload`,
-    'Choose another id, or read that job with GET /v1/jobs/{id}.',
+    `${place === '' ? 'the job' : jobAt(place)} has the ID of an existing job with a ` + 'different queue, type or payload',
+    'Choose another ID, or read the existing job with GET /v1/jobs/{id}.',
   ],
   parentNotFound: place => [
     'parentNotFound',
-    `${place === '' ? 'it' : jobAt(place)} waits for a job that is not there`,
-    'Add that one first, or before it in the same array.',
+    `${place === '' ? 'the job' : jobAt(place)} depends on a job that does not exist`,
+    'Add the parent job first, or put it earlier in the same array.',
   ],
   queueAtLimit: jobsMax => [
     'queueFull',
-    `the queue takes no more than ${jobsMax} jobs that are not at rest`,
-    'Try again when some are done, or change "maxJobs" of the queue.',
+    `the queue is full: it allows at most ${jobsMax} unfinished jobs`,
+    "Retry after some jobs finish, or raise the queue's \"maxJobs\" setting.",
   ],
   queueFull: bytesMax => [
     'queueFull',
-    `all jobs together would take more than ${bytesMax} bytes`,
-    'GET /v1/queues shows what there is. Remove what is at rest with POST /v1/jobs/bulk, or wait.',
+    `job storage is full: all jobs together would exceed ${bytesMax} bytes`,
+    'Remove finished jobs with POST /v1/jobs/bulk, or retry later. GET /v1/queues shows usage.',
   ],
 };
 
-/** One of many jobs that somebody has sent. */
+/** Identifies a job in a batch by its index, for error messages. */
 export const jobAt = (place: string): string => `job ${place} (counted from 0)`;
 
-/** Why a transaction has had no effect, as an answer. */
+/** Converts the reason a transaction aborted to an API error. `index` is the failed operation. */
 export function abortProblem(reason: string, place?: number): RequestProblem {
   const [name = '', ...rest] = reason.split(' ');
   const words = detailed[name]?.(rest.join(' ')) ?? problems[reason] ?? unknownWords(reason);
@@ -171,9 +171,9 @@ export function abortProblem(reason: string, place?: number): RequestProblem {
   return new RequestProblem(code, `${where}${detail}`, hint);
 }
 
-/** Servers of a newer version may have reasons of their own. */
+/** Fallback for abort reasons added by a newer server version. */
 const unknownWords = (reason: string): Words => [
   'aborted',
-  `it cannot be done: ${reason}`,
-  'docs/http.md tells what it needs.',
+  `the transaction was aborted: ${reason}`,
+  'See docs/reference/http-api.md for the requirements of this operation.',
 ];

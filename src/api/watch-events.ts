@@ -6,28 +6,28 @@ import { itemBody, keyBody } from './kv/item-body.ts';
 
 export type KeyChange = WatchChange<'keys'>;
 
-/** What a watch has told at once, in the words of server-sent events: for all who watch. */
+/** A batch of changes, encoded once as server-sent events and shared by all readers. */
 export type WatchMessage = {
-  /** Everything up to here was told before it. */
+  /** The last revision covered by earlier messages. */
   readonly before: number;
-  /** Everything up to here is told with it. */
+  /** The last revision covered by this message. */
   readonly through: number;
   readonly bytes: Buffer;
-  /** Where the events of each revision begin. */
+  /** The offset in `bytes` of the first event of each revision. */
   readonly starts: readonly { readonly revision: number; readonly at: number }[];
-  /** Nothing has happened to these keys; the place has moved on. */
+  /** True if the revision advanced without any matching change. */
   readonly isProgress: boolean;
 };
 
 export const eventText = (name: string, id: number, data: object): string =>
   `id:${id}\nevent:${name}\ndata:${JSON.stringify(data)}\n\n`;
 
-/** How a change is told: the name of its event, what that says, and the revision that made it. */
+/** Converts a change to the name, data and revision of a server-sent event. */
 export type ChangeWords<Change = KeyChange> = (
   change: Change,
 ) => readonly [event: string, body: object, revision: number];
 
-/** Keys that people read and write. */
+/** Serializes key changes as `put` and `delete` events. */
 export const keyWords =
   ({ withPrevious }: { readonly withPrevious: boolean }): ChangeWords =>
   ({ key, revision, item, previous }) => {
@@ -38,7 +38,7 @@ export const keyWords =
       : ['put', { ...itemBody(item), ...prev, revision }, revision];
   };
 
-/** A lock, to those who want to know who holds it. */
+/** Serializes lock changes as `held` and `free` events. */
 export const lockWords: ChangeWords = ({ key, revision, item }) => {
   const lock = lockName(key);
   if (item?.value === undefined) return ['free', { lock, revision }, revision];
@@ -47,21 +47,21 @@ export const lockWords: ChangeWords = ({ key, revision, item }) => {
   return ['held', { lock, holder, token, lease, revision }, revision];
 };
 
-/** A job that has come into another state, or is gone. */
+/** Serializes a job change as an event named after the new state, or `removed`. */
 export const jobWords: ChangeWords<WatchChange<'jobs'>> = job => {
   const { place: revision, queue, type, state = 'removed', attempt, worker = null, atMs } = job;
   const at = new Date(atMs).toISOString();
   return [state, { id: idOf(job), queue, type, attempt, worker, at, revision }, revision];
 };
 
-/** Put into words once, however many read them. */
+/** Encodes a batch of changes as server-sent events. */
 export function messageOf<Change>(
   changes: readonly Change[],
   { before, through }: Pick<WatchMessage, 'before' | 'through'>,
   words: ChangeWords<Change>,
 ): WatchMessage {
   if (changes.length === 0) {
-    // Lets a client that comes back skip what is not its own.
+    // A progress event lets a reconnecting client skip revisions that did not match its filter.
     const bytes = Buffer.from(progressText(through));
     return { before, through, bytes, starts: [{ revision: through, at: 0 }], isProgress: true };
   }
@@ -72,8 +72,8 @@ export function messageOf<Change>(
   const told = changes.map(words);
   for (const [place, [event, body, revision]] of told.entries()) {
     if (told[place - 1]?.[2] !== revision) starts.push({ revision, at });
-    // Only whole revisions count as seen: a client that loses its stream within one gets it
-    // again, and so every change but the last of a revision has the id of the one before.
+    // Only the last event of a revision carries that revision as its ID. A client that disconnects
+    // partway through a revision therefore receives all of it again.
     if (told[place + 1]?.[2] !== revision) seen = revision;
     const part = Buffer.from(eventText(event, seen, body));
     parts.push(part);
@@ -82,11 +82,11 @@ export function messageOf<Change>(
   return { before, through, bytes: Buffer.concat(parts), starts, isProgress: false };
 }
 
-/** Everything up to there has been told. */
+/** Formats the event that confirms delivery of all changes up to revision `through`. */
 export const progressText = (through: number): string =>
   eventText('progress', through, { through });
 
-/** The part that is news to whoever has seen everything up to `seen`. */
+/** Returns the encoded events after revision `seen`. */
 export function newsIn({ before, through, bytes, starts }: WatchMessage, seen: number): Buffer {
   if (seen <= before) return bytes;
   const first = starts.find(({ revision }) => revision > seen);

@@ -10,12 +10,12 @@ import * as listed from './routes.ts';
 
 const takesAnyPath = ({ path }: Route): number => (path.includes('*') ? 1 : 0);
 
-/** Everything that the client server answers; any key comes last, or it would be all of them. */
+/** All routes of the gateway. Wildcard paths come last so that they do not shadow other routes. */
 export const routes: readonly Route[] = Object.values(listed)
   .flat()
   .sort((a, b) => takesAnyPath(a) - takesAnyPath(b));
 
-/** The door for people, without a socket. */
+/** Creates the request listener, which tries the fast path and falls back to Koa. */
 export function createApp(context: GatewayContext): RequestListener {
   const isQuick = quickDoor(routes, context);
   const handle = createKoaApp(context);
@@ -25,17 +25,17 @@ export function createApp(context: GatewayContext): RequestListener {
   };
 }
 
-/** Proxies send whole addresses (RFC 9112 §3.2.2): `http://host/path` asks for `/path`. */
+/** Reduces the absolute URL sent by a proxy (RFC 9112 §3.2.2) to its path and query. */
 function withoutHost(url = '/'): string {
   if (url.startsWith('/')) return url;
   const path = url.replace(/^https?:\/\/[^/?]*/i, '');
   return path.startsWith('/') || path === url ? path : `/${path}`;
 }
 
-/** Answers all requests, the quick ones too. */
+/** Creates the Koa listener. It serves every route, including those on the fast path. */
 export function createKoaApp(context: GatewayContext): RequestListener {
   const app = new Koa();
-  // A key that is left away must not stand for the list of all.
+  // In strict mode, `/v1/kv/` (an empty key) does not match `/v1/kv` (all keys).
   const router = new Router({ strict: true });
   addRoutes(router, routes, context);
   const findRoute = router.routes();
@@ -46,7 +46,7 @@ export function createKoaApp(context: GatewayContext): RequestListener {
     }),
   );
   app.use(ctx => refuseUnknownPath(ctx, router.stack));
-  // Broken sockets are the clients' affair.
+  // Koa would otherwise log socket errors caused by clients.
   app.silent = true;
   const handle = app.callback();
   return (request, response) => {

@@ -1,4 +1,4 @@
-/* Everything that the client server answers. A new noun is a file of its own and a line here. */
+/* All route groups. They are registered in the alphabetical order of their export names. */
 
 export { healthRoutes } from './cluster/health-routes.ts';
 export { memberRoutes } from './cluster/member-routes.ts';

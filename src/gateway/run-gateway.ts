@@ -28,16 +28,25 @@ import { createDoor, doorLimits } from './http/server.ts';
 import { WatchHub } from './watch/watch-hub.ts';
 
 export type GatewayOptions = {
+  /** The cluster configuration. Its file is watched for changes to the server list. */
   readonly configuration: LoadedConfiguration;
+  /** The host name or IP address to listen on. */
   readonly host: string;
-  /** 0 for any free one. */
+  /** The HTTP port. 0 selects a free port. */
   readonly port: number;
-  /** Names under which it is reached, beside addresses, localhost and those of the file. */
+  /**
+   * Names to accept in the Host header, in addition to IP addresses, localhost and the
+   * configuration's `allowedHosts`. Defaults to none.
+   */
   readonly allowedHosts?: readonly string[];
-  /** The server in whose process it runs; it is reached like any other. */
+  /**
+   * The name of the server whose process hosts this gateway. The gateway still connects to it over
+   * the network. Omit for a standalone gateway.
+   */
   readonly ownServer?: string;
-  /** Something is odd about where it listens. */
+  /** Receives warnings about the listen address and allowed hosts. By default they are dropped. */
   readonly onWarning?: (sentence: string) => void;
+  /** Called with the request ID when a request fails with an internal error. */
   readonly onError: (request: string, error: Error) => void;
 };
 
@@ -56,16 +65,19 @@ const gatewayOptionsSchema = optionsSchema({
 } satisfies Record<keyof GatewayOptions, z.ZodType>);
 
 export type RunningGateway = {
+  /** The port on which the gateway is listening. */
   readonly port: number;
+  /** The gateway's cluster client, which `stop` closes. */
   readonly client: ClusterClient;
+  /** Stops listening and gives requests in flight 2 s to finish. */
   stop(): Promise<void>;
 };
 
-/** Requests that are under way when the gateway stops may finish within this time. */
+/** How long requests in flight have to finish when the gateway stops. */
 const drainMs = 2000;
 const defaultStreamsMax = 10_000;
 
-/** Starts the client server. Throws a StartupError with one sentence when it cannot listen. */
+/** Starts the HTTP gateway. Throws a StartupError if it cannot listen. */
 export async function runGateway(options: GatewayOptions): Promise<RunningGateway> {
   assertArgument('runGateway', 'options', gatewayOptionsSchema, options);
   const { configuration, port } = options;
@@ -109,7 +121,7 @@ export async function runGateway(options: GatewayOptions): Promise<RunningGatewa
   warnAboutHosts({ ...options, host });
   const unwatch = watchConfiguration(configuration.path, {
     changed: changed => client.list(serversOf(changed)),
-    // The servers say what is wrong with it; until then, what is known is good enough.
+    // The servers report an invalid configuration. The gateway keeps the last valid server list.
     invalid: () => undefined,
   });
   return {
@@ -117,7 +129,7 @@ export async function runGateway(options: GatewayOptions): Promise<RunningGatewa
     client: publicClient,
     stop: async () => {
       unwatch();
-      // Workers that wait ask another client server at once.
+      // End pending claims so that workers can switch to another gateway immediately.
       claims.dismissAll();
       await close(server);
       await claims.drain(drainMs);
@@ -143,7 +155,7 @@ function warnAboutHosts({
   }
 }
 
-/** As others find it: an address that means all of this machine's tells them nothing. */
+/** Returns the endpoint to advertise, replacing a wildcard address with a reachable host name. */
 function doorAt({ configuration, host, ownServer }: GatewayOptions, port: number): Door {
   const candidates = [host, configuration.nodes[ownServer ?? '']?.host ?? host];
   const url = formatUrl({ host: candidates.find(name => !isWildcard(name)) ?? hostname(), port });
@@ -151,8 +163,8 @@ function doorAt({ configuration, host, ownServer }: GatewayOptions, port: number
 }
 
 /**
- * As many as may be connected may come at the same time: whoever finds no place in the queue of the
- * system asks again after 1, 3, 7, 15, 31 s, and no deadline of ours knows of it.
+ * Starts listening. The backlog should match the connection limit: a client that overflows the
+ * accept queue retransmits its SYN after 1, 3, 7, 15 and 31 s, unseen by any request deadline.
  */
 function listen(
   server: Server,
@@ -163,7 +175,7 @@ function listen(
       const reason =
         code === 'EADDRINUSE' ? 'the port is in use; choose another one' : `${message}`;
       reject(
-        new StartupError(`the client server cannot listen on ${formatAddress(place)}: ${reason}`),
+        new StartupError(`the gateway cannot listen on ${formatAddress(place)}: ${reason}`),
       );
     });
     server.listen(place, () => resolve(server.address() as AddressInfo));

@@ -1,13 +1,13 @@
 import { z } from 'zod';
 import { ttlMaxMs } from '../../machines/leases/lease-table.ts';
 
-/* The kinds of parameters and headers. They come as text, and what looks odd was a slip. */
+/* Schemas for parameters and headers. Parsing is strict, so that typos are rejected. */
 
 const wholeNumberPattern = /^(?:0|-?[1-9]\d{0,15})$/;
 const secondsPattern = /^(?:0|[1-9]\d*)(?:\.\d+)?$/;
 const msPerSecond = 1000;
 
-/** Reads one text, or says what was expected instead. */
+/** Creates a string schema that fails with "expected …" when `parse` returns undefined. */
 const read = <Value>(parse: (text: string) => Value | undefined, expectation: string) =>
   z.string().transform((text, context) => {
     const value = parse(text);
@@ -16,22 +16,22 @@ const read = <Value>(parse: (text: string) => Value | undefined, expectation: st
     return z.NEVER;
   });
 
-/** In digits alone: `+5`, ` 5`, `5e3`, `05` and `5.0` were meant some other way. */
+/** An integer in canonical decimal form. Rejects `+5`, ` 5`, `5e3`, `05` and `5.0`. */
 export const wholeNumber = ({ min, max }: { readonly min: number; readonly max: number }) =>
   read(text => {
     if (!wholeNumberPattern.test(text)) return undefined;
     const number = Number(text);
     return Number.isSafeInteger(number) && number >= min && number <= max ? number : undefined;
-  }, `a whole number from ${min} to ${max}, in digits`);
+  }, `an integer from ${min} to ${max}, in digits`);
 
-/** How many rows a page has. */
+/** The page size of a list request. */
 export const pageLimit = () => wholeNumber({ min: 1, max: 1000 }).default(100);
 
 const flags: Readonly<Record<string, boolean>> = { true: true, false: false, 1: true, 0: false };
 export const flag = () =>
   read(text => (Object.hasOwn(flags, text) ? flags[text] : undefined), 'true or false (or 1 or 0)');
 
-/** Seconds, with a fraction if need be; in milliseconds. */
+/** Parses a duration in seconds, which may be fractional, to milliseconds. */
 export const seconds = () =>
   read(
     text => {

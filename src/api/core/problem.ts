@@ -5,16 +5,16 @@ import {
   type Outcome,
 } from '../../common/errors/cluster-error.ts';
 
-/** What is wrong with a request itself: it has had no effect and never will. */
+/** HTTP status and title for each request error. A request rejected this way had no effect. */
 export const requestProblems = {
   badJson: { status: 400, title: 'Error parsing request body' },
   badBody: { status: 400, title: 'Unreadable body' },
-  badParameter: { status: 400, title: 'Wrong parameter' },
+  badParameter: { status: 400, title: 'Invalid parameter' },
   badRequest: { status: 400, title: 'Not HTTP' },
-  requestTimeout: { status: 408, title: 'Request incomplete' },
+  requestTimeout: { status: 408, title: 'Request timeout' },
   headersTooLarge: { status: 431, title: 'Headers too large' },
-  foreignHost: { status: 403, title: 'Meant for another host' },
-  foreignOrigin: { status: 403, title: 'Sent by a page of another site' },
+  foreignHost: { status: 403, title: 'Host not allowed' },
+  foreignOrigin: { status: 403, title: 'Cross-origin request rejected' },
   missingHeader: { status: 403, title: 'Header missing' },
   notFound: { status: 404, title: 'Not found' },
   methodNotAllowed: { status: 405, title: 'Invalid request method' },
@@ -23,43 +23,43 @@ export const requestProblems = {
   keyNotFound: { status: 404, title: 'No such key' },
   stillThere: { status: 409, title: 'The data directory is still in use' },
   notMember: { status: 503, title: 'Not a cluster member' },
-  alreadyMember: { status: 409, title: 'A member already' },
-  lockHeld: { status: 409, title: 'Lock held by another' },
-  staleToken: { status: 409, title: 'Fencing token is not the present one' },
+  alreadyMember: { status: 409, title: 'Already a member' },
+  lockHeld: { status: 409, title: 'Lock already held' },
+  staleToken: { status: 409, title: 'Stale fencing token' },
   leaseNotFound: { status: 404, title: 'No such lease' },
   jobNotFound: { status: 404, title: 'No such job' },
-  idConflict: { status: 409, title: 'Id of another job' },
-  parentNotFound: { status: 409, title: 'Waits for no such job' },
+  idConflict: { status: 409, title: 'Job ID conflict' },
+  parentNotFound: { status: 409, title: 'No such parent job' },
   deploymentNotFound: { status: 404, title: 'No such deployment' },
   nodeNotFound: { status: 404, title: 'No such node' },
-  portTaken: { status: 409, title: 'Port of another' },
-  cannotMove: { status: 409, title: 'Cannot be moved now' },
-  cannotRun: { status: 409, title: 'No server can run it' },
+  portTaken: { status: 409, title: 'Port unavailable' },
+  cannotMove: { status: 409, title: 'Cannot move or roll back' },
+  cannotRun: { status: 409, title: 'Driver unavailable' },
   scheduleNotFound: { status: 404, title: 'No such schedule' },
-  tooManySchedules: { status: 429, title: 'No room for more schedules' },
-  wrongState: { status: 409, title: 'Not in the state for it' },
-  reservedId: { status: 422, title: "Id of the cluster's own" },
-  queueFull: { status: 429, title: 'No room for more jobs' },
-  leaseIsPrivate: { status: 409, title: 'Lease of something else' },
+  tooManySchedules: { status: 429, title: 'Too many schedules' },
+  wrongState: { status: 409, title: 'Wrong job state' },
+  reservedId: { status: 422, title: 'Reserved job ID' },
+  queueFull: { status: 429, title: 'Queue full' },
+  leaseIsPrivate: { status: 409, title: 'Lease is private' },
   rangeTooLarge: { status: 409, title: 'Too many keys' },
-  futureRevision: { status: 400, title: 'Not there yet' },
-  aborted: { status: 409, title: 'Cannot be done' },
-  notANumber: { status: 409, title: 'Not a whole number' },
+  futureRevision: { status: 400, title: 'Future revision' },
+  aborted: { status: 409, title: 'Transaction aborted' },
+  notANumber: { status: 409, title: 'Not an integer' },
   preconditionFailed: { status: 412, title: 'Precondition failed' },
   tooManyConnections: { status: 503, title: 'Too many connections' },
   tooLarge: { status: 413, title: 'Body too large' },
   wrongContentType: { status: 415, title: 'Wrong content type' },
-  wrongShape: { status: 422, title: 'Not what was expected' },
+  wrongShape: { status: 422, title: 'Validation failed' },
 } as const;
 export type RequestProblemCode = keyof typeof requestProblems;
 export type ProblemCode = RequestProblemCode | ClusterErrorCode | 'internal';
 
-/** A request that is answered with a problem and nothing else. */
+/** An error that rejects a request. The gateway sends it as an RFC 9457 problem response. */
 export class RequestProblem extends Error {
   override readonly name = 'RequestProblem';
   readonly code: RequestProblemCode;
   readonly hint: string;
-  /** Members of the answer that belong to this kind of problem alone. */
+  /** Extra response fields specific to this error code. */
   readonly more: Readonly<Record<string, string>>;
 
   constructor(
@@ -75,7 +75,7 @@ export class RequestProblem extends Error {
   }
 }
 
-/** The body of an error (RFC 9457), with the members that people and programs act on. */
+/** The body of an error response (RFC 9457), extended with `code`, `outcome` and `hint`. */
 export type Problem = {
   readonly type: string;
   readonly title: string;
@@ -85,12 +85,12 @@ export type Problem = {
   readonly outcome: Outcome;
   readonly hint: string;
   readonly msg: string;
-  /** Names the request in the log of the client server. */
+  /** The request ID, as it appears in the gateway's log. */
   readonly request: string;
   readonly batch?: string;
 };
 
-/** What of the past is left, where an answer is that some of it is not. */
+/** Returns the `oldest_revision` field for an error about compacted history. */
 export const oldestLeft = ({ oldest }: Pick<ClusterError, 'oldest'>): object =>
   oldest === undefined ? {} : { oldest_revision: oldest };
 

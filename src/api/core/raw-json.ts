@@ -2,10 +2,10 @@ import { type ByteString, byteStringOf, utf8BytesOf } from '../../common/codec/b
 import { jsonMember } from '../../common/codec/json-member.ts';
 import { RequestProblem } from './problem.ts';
 
-/** `place` names the value for whoever has sent too much. */
+/** The size limit of a JSON value, and the field name to report when it is exceeded. */
 export type WrittenLimit = { readonly maxBytes: number; readonly place: string };
 
-/** A value that somebody has written into a JSON object, with its very bytes, if it is there. */
+/** Returns the raw bytes of a member of a JSON object, if present. Throws `tooLarge`. */
 export function writtenMember(
   object: Uint8Array,
   name: string,
@@ -15,7 +15,7 @@ export function writtenMember(
   return json && fitting(byteStringOf(json), limit);
 }
 
-/** A value that a program has, as JSON; undefined has none. */
+/** Serializes a value, or returns undefined if it has no JSON form. Throws `tooLarge`. */
 export function writtenValue(value: unknown, limit: WrittenLimit): ByteString | undefined {
   const json: string | undefined = JSON.stringify(value);
   return json === undefined ? undefined : fitting(utf8BytesOf(json), limit);
@@ -23,7 +23,7 @@ export function writtenValue(value: unknown, limit: WrittenLimit): ByteString | 
 
 function fitting(json: ByteString, { maxBytes, place }: WrittenLimit): ByteString {
   if (json.length <= maxBytes) return json;
-  const detail = `${place} has ${json.length} bytes, more than ${maxBytes}`;
-  const hint = 'Keep what is large under a key or elsewhere, and send where it is.';
+  const detail = `${place} has ${json.length} bytes; the limit is ${maxBytes}`;
+  const hint = 'Store large data under a key or in external storage, and send a reference to it.';
   throw new RequestProblem('tooLarge', detail, hint);
 }

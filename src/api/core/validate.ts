@@ -2,7 +2,7 @@ import type { z } from 'zod';
 import { checkedBy, type ValueWording } from '../../common/errors/validation-message.ts';
 import { RequestProblem, type RequestProblemCode } from './problem.ts';
 
-/** How a wrong value is called, and what is said about correcting it. */
+/** The error code, hint and field naming used to report a validation failure. */
 export type Wording = ValueWording & {
   readonly code: RequestProblemCode;
   readonly hint: string;
@@ -12,10 +12,10 @@ const bodyWording: Wording = {
   code: 'wrongShape',
   placeOf: path => (path === '' ? 'the body' : `"${path}"`),
   noun: 'field',
-  hint: 'Correct the body; docs/http.md shows every field.',
+  hint: 'Correct the body. The fields are described in docs/reference/http-api.md.',
 };
 
-/** The value, if it has the shape; else a problem: what is wrong, where, and what to do. */
+/** Parses `value` with the schema. Throws a RequestProblem that names the invalid field. */
 export function shapedBy<Shape extends z.ZodType>(
   shape: Shape,
   value: unknown,

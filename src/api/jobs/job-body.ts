@@ -6,7 +6,7 @@ import { type Attempt, idOf } from '../../machines/jobs/job.ts';
 import type { Answer, ClaimedJob, QueryAnswer } from '../../machines/runtime/registry.ts';
 import { rulesBody } from './retry-policy.ts';
 
-/* Jobs as they are told. What people have posted with them stands there as they wrote it. */
+/* Response bodies for jobs. Payloads, progress and results keep their original JSON bytes. */
 
 type ListedJob = QueryAnswer<'jobs.list'>['jobs'][number];
 type WholeJob = NonNullable<QueryAnswer<'jobs.get'>['found']>;
@@ -40,7 +40,7 @@ const wholeJob = ({ rules, run, after, ...job }: WholeJob) => ({
   attempts: run.attempts.map(attemptBody),
 });
 
-/** All about a job, as JSON. */
+/** Serializes all details of a job to JSON. */
 export const wholeJobText = (job: WholeJob): string =>
   withWritten(wholeJob(job), {
     payload: job.payload,
@@ -48,7 +48,7 @@ export const wholeJobText = (job: WholeJob): string =>
     result: job.run.result,
   });
 
-/** What that says. */
+/** The JSON body of `GET /v1/jobs/{id}`. */
 export type JobBody = ReturnType<typeof wholeJob> & {
   readonly payload: unknown;
   readonly progress?: unknown;
@@ -59,7 +59,7 @@ const parentBody = ({ id, state }: WholeJob['after'][number]) => ({ id, state: s
 
 type Parents = NonNullable<QueryAnswer<'jobs.parents'>['found']>;
 
-/** What has come of the jobs before it, as JSON. */
+/** Serializes the states and results of a job's parents to JSON. */
 export function parentsText({ parents, next }: Parents): string {
   const texts = parents.map(parent => withWritten(parentBody(parent), { result: parent.result }));
   return `{"jobs":[${texts.join(',')}],"next":${next ?? null}}`;
@@ -74,7 +74,7 @@ const attemptBody = ({ token, worker, startedAtMs, endedAtMs, end, error }: Atte
   error: error === undefined ? null : textOf(error),
 });
 
-/** What a worker needs, but for what people have written. */
+/** Returns the fields sent to a worker, except the raw payload and progress. */
 export const claimedJob = (job: ClaimedJob) => ({
   id: idOf(job),
   token: job.run.token,
@@ -92,13 +92,13 @@ export const claimedJob = (job: ClaimedJob) => ({
 export const claimedJobText = (job: ClaimedJob): string =>
   withWritten(claimedJob(job), { payload: job.payload, progress: job.run.progress });
 
-/** What that says. */
+/** A job in the response of `POST /v1/jobs/claim`. */
 export type ClaimedBody = ReturnType<typeof claimedJob> & {
   readonly payload: unknown;
   readonly progress?: unknown;
 };
 
-/** What has become of jobs that somebody has sent, in their order. */
+/** Returns the ID and state of each added job, in request order. */
 export const addedJobs = (
   jobs: readonly Pick<NewJob, 'name'>[],
   answer: Extract<Answer, { readonly op: 'jobs.add' }>,
@@ -109,7 +109,7 @@ export const addedJobs = (
     ...(isDuplicate ? { duplicate: true } : {}),
   }));
 
-/** The object with further members, whose values are JSON already. */
+/** Serializes `body` and appends members whose values are already JSON. */
 export function withWritten(
   body: object,
   written: Readonly<Record<string, ByteString | undefined>>,

@@ -6,7 +6,7 @@ import type { JobPlace } from '../../machines/jobs/queue-index.ts';
 import { jobsPerClaimMax } from '../../machines/jobs/worker-operations.ts';
 import { textOf } from '../core/fields.ts';
 
-/* What people may say of jobs, in bodies and parameters. */
+/* Schemas for job fields in request bodies and parameters. */
 
 const datePattern = /^\d{4}-\d\d-\d\dT\d\d:\d\d(?::\d\d(?:\.\d+)?)?(?:Z|[+-]\d\d:\d\d)$/;
 
@@ -21,28 +21,28 @@ export const nameUpTo = textThat(problemOfName);
 export const queueName = nameUpTo(nameMaxBytes);
 export const jobType = nameUpTo(nameMaxBytes);
 export const workerName = textThat(problemOfText)(2 * nameMaxBytes);
-/** Of a job that is there; it may have come through another door. */
+/** The ID of an existing job. Lenient, because the job may have been added through another API. */
 export const jobId = textThat(problemOfText)(ownIdMaxBytes);
 
-export const wholeFrom = (min: number, max: number) => whole('a whole number', min, max);
-export const milliseconds = (min: number, max = spanMaxMs) => whole('whole milliseconds', min, max);
+export const wholeFrom = (min: number, max: number) => whole('an integer', min, max);
+export const milliseconds = (min: number, max = spanMaxMs) => whole('an integer number of milliseconds', min, max);
 const tokenProblem = 'expected the token with which the job was claimed';
 export const jobToken = z
   .number({ error: tokenProblem })
   .int({ error: tokenProblem })
   .min(1, { error: tokenProblem });
 export const errorText = z
-  .string({ error: 'expected a text that says what went wrong' })
+  .string({ error: 'expected an error message string' })
   .refine(text => Buffer.byteLength(text) <= errorMaxBytes, {
     error: `expected at most ${errorMaxBytes} bytes`,
   });
-/** Any value; its bytes are taken as they were written. */
+/** Any JSON value. The caller extracts its raw bytes from the request. */
 export const anyJson = z.unknown();
 export const claimMax = wholeFrom(1, jobsPerClaimMax);
 
 const dateProblem =
-  'expected a date with its zone, such as "2030-01-31T08:00:00Z", or milliseconds since 1970';
-/** In milliseconds since 1970; what was before that is past like everything else. */
+  'expected a date with a time zone, such as "2030-01-31T08:00:00Z", or milliseconds since 1970';
+/** Parses a date to milliseconds since the Unix epoch. Earlier dates become 0. */
 export const date = z
   .union([z.string(), z.number()], { error: dateProblem })
   .transform((at, context) => {
@@ -58,4 +58,4 @@ export const jobCursorText = ({ line, place }: JobPlace): string => `${line}.${p
 export const jobCursor = textOf((text): JobPlace | undefined => {
   const [, line, place] = cursorPattern.exec(text) ?? [];
   return line === undefined ? undefined : { line: Number(line), place: Number(place) };
-}, 'the cursor of the page before, as it is');
+}, 'the cursor returned with the previous page');

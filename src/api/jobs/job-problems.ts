@@ -5,27 +5,27 @@ import { RequestProblem } from '../core/problem.ts';
 export const jobNotFound = (id: string): RequestProblem =>
   new RequestProblem(
     'jobNotFound',
-    `there is no job ${JSON.stringify(id)}: it never was, or is no longer kept`,
+    `there is no job ${JSON.stringify(id)}: it never existed or has been removed`,
     'GET /v1/jobs lists the jobs.',
   );
 
-/** What a worker says under a token that is not, or no longer, that of the job. */
+/** The error for a worker whose claim token does not match the job's current claim. */
 export const staleJobToken = (id: string, isCancelled: boolean): RequestProblem =>
   new RequestProblem(
     'staleToken',
     isCancelled
-      ? `the job ${JSON.stringify(id)} was cancelled, and its token is void`
-      : `the token does not hold the job ${JSON.stringify(id)}: it is settled, or was lost in time`,
-    'Nothing was changed. Stop working on it, and claim another one.',
+      ? `the job ${JSON.stringify(id)} was cancelled, so its token is no longer valid`
+      : `the token does not hold the job ${JSON.stringify(id)}: the attempt has ended or its ` + 'lease has expired',
+    'Nothing was changed. Stop working on this job and claim another.',
   );
 
-/** States in which a job can be steered so. */
+/** Lists the job states in which `action` is allowed. */
 export const fitFor = (action: Steering): string =>
   jobStates.filter(state => isFit[action]({ state })).join(', ');
 
 export const wrongState = (state: JobState | undefined, action: Steering): RequestProblem =>
   new RequestProblem(
     'wrongState',
-    `the job is ${state}; "${action}" is for those that are ${fitFor(action)}`,
-    'GET /v1/jobs/{id} tells all about it.',
+    `the job is ${state}; "${action}" requires one of these states: ${fitFor(action)}`,
+    "Check the job's state with GET /v1/jobs/{id}.",
   );

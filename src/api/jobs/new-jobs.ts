@@ -10,9 +10,9 @@ import { shapedBy } from '../core/validate.ts';
 import { anyJson, date, jobId, jobType, milliseconds, nameUpTo, queueName } from './job-fields.ts';
 import { ruleFields, rulesOf } from './retry-policy.ts';
 
-/* Jobs as people write them: posted alone or with others, made by a schedule, in a transaction. */
+/* Validates new jobs, whether they are added directly, by a schedule or in a transaction. */
 
-/** What is said of every job, whoever makes it. */
+/** Fields shared by new jobs and the job template of a schedule. */
 export const workFields = {
   queue: queueName.default('default'),
   type: jobType.default('default'),
@@ -29,38 +29,38 @@ const newJobShape = z
     delayMs: milliseconds(0).optional(),
     runAt: date.optional(),
     after: z
-      .array(jobId, { error: 'expected the ids of the jobs before it' })
+      .array(jobId, { error: 'expected an array of parent job IDs' })
       .max(parentsMax, { error: `expected at most ${parentsMax} ids` })
       .optional(),
     ifDead: z.enum(['wait', 'cancel', 'run']).optional(),
   })
   .refine(({ delayMs, runAt }) => delayMs === undefined || runAt === undefined, {
     path: ['runAt'],
-    error: 'but "delayMs" is given, too: a job waits for a while or until a date',
+    error: 'but "delayMs" is given, too: use only one of them',
   })
   .refine(({ after, delayMs, runAt }) => after === undefined || (delayMs ?? runAt) === undefined, {
     path: ['after'],
-    error: 'but a delay or a date is given, too: a job waits for time or for others',
+    error: 'but a delay or a date is given, too: "after" excludes "delayMs" and "runAt"',
   })
   .refine(({ after, ifDead }) => ifDead === undefined || after !== undefined, {
     path: ['ifDead'],
-    error: 'which is said of the jobs in "after", and there are none',
+    error: 'but it requires "after", which is missing',
   });
 type NewJobBody = z.output<typeof newJobShape>;
-/** As somebody may write it; all but the payload may be left out. */
+/** A job to add. Only `payload` is required. */
 export type WrittenJob = z.input<typeof newJobShape>;
 
 export const newJobsShape = z
   .array(newJobShape)
-  .min(1, { error: 'which is empty: there is nothing to add' })
+  .min(1, { error: 'which is empty: send at least one job' })
   .max(jobsPerAddMax, {
-    error: `expected at most ${jobsPerAddMax} jobs: send the rest behind them`,
+    error: `expected at most ${jobsPerAddMax} jobs: split them across several requests`,
   });
 
-/** Gives the bytes of a payload; throws when there are too many. */
+/** Returns the raw bytes of a payload. Throws if they exceed the limit. */
 export type PayloadReader = (limit: WrittenLimit) => ByteString | undefined;
 
-/** Jobs as the log takes them; who has sent `isOne` is not told its place. */
+/** Validates jobs and converts them for `jobs.add`. Errors for a single job omit its index. */
 export function newJobsOf(
   values: readonly unknown[],
   payloadAt: (place: number) => PayloadReader,
@@ -70,14 +70,14 @@ export function newJobsOf(
     code: 'wrongShape',
     placeOf: path => placeOf(path, isOne),
     noun: 'field',
-    hint: 'Correct it; nothing was added. docs/http.md shows every field.',
+    hint: 'No jobs were added. Correct the request; see docs/reference/http-api.md.',
   });
   return bodies.map((body, place) =>
     newJobOf(body, payloadAt(place), isOne ? '' : ` of ${jobAt(String(place))}`),
   );
 }
 
-/** `7.priority` is a field of the eighth job. */
+/** Describes a field path for an error message. `7.priority` is a field of the job at index 7. */
 function placeOf(path: string, isOne: boolean): string {
   const [, place, field = ''] = /^(\d+)(?:\.(.*))?$/.exec(path) ?? [];
   if (place === undefined) return 'the body';
@@ -85,12 +85,12 @@ function placeOf(path: string, isOne: boolean): string {
   return field === '' ? jobAt(place) : `"${field}" of ${jobAt(place)}`;
 }
 
-/** A job as the log takes it; `of` names it for whoever has sent several. */
+/** Converts a validated job for `jobs.add`. `label` identifies the job in error messages. */
 export function newJobOf(body: NewJobBody, payload: PayloadReader, of = ''): NewJob {
   const { id, after, ifDead = 'wait' } = body;
   if (id !== undefined && isReservedId(id)) {
-    const detail = `"id"${of} is ${JSON.stringify(id)}, which only the cluster uses`;
-    throw new RequestProblem('reservedId', detail, 'Choose another id, or leave it out.');
+    const detail = `"id"${of} is ${JSON.stringify(id)}, which is reserved by the cluster`;
+    throw new RequestProblem('reservedId', detail, 'Choose another ID, or omit it to have one generated.');
   }
   return {
     name: id,
@@ -103,10 +103,10 @@ export function newJobOf(body: NewJobBody, payload: PayloadReader, of = ''): New
 
 type WorkBody = z.output<z.ZodObject<typeof workFields>>;
 
-/** What stands in every job, whoever makes it. */
+/** Converts the fields shared by jobs and schedules. */
 export function workOf(body: WorkBody, readPayload: PayloadReader, of = '') {
   const { queue, type, group = '', priority, ttlMs } = body;
-  // It was read from there, so it is there.
+  // The schema has already checked that the payload is present.
   const payload =
     readPayload({ maxBytes: payloadMaxBytes, place: `"payload"${of}` }) ?? utf8BytesOf('null');
   return { queue, type, group, payload, priority, ttlMs, rules: rulesOf(body) };

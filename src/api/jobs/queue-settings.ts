@@ -5,7 +5,7 @@ import type { Operation, QueryAnswer } from '../../machines/runtime/registry.ts'
 import { milliseconds, wholeFrom } from './job-fields.ts';
 import { ruleFields, rulesBody, rulesOf } from './retry-policy.ts';
 
-/* What people say of a queue, and how it is told. `null` makes a setting usual again. */
+/* Request and response bodies for queue settings. `null` resets a setting to its default. */
 
 const countMax = Number.MAX_SAFE_INTEGER;
 
@@ -27,13 +27,13 @@ export const settingsShape = z
     keepMs: milliseconds(1).nullish(),
     defaults: z.strictObject(ruleFields).nullish(),
   })
-  .refine(body => Object.keys(body).length > 0, { error: 'expected what is to be changed' });
+  .refine(body => Object.keys(body).length > 0, { error: 'expected at least one setting' });
 type Settings = z.output<typeof settingsShape>;
-/** As somebody may write them. */
+/** Queue settings to change. `null` resets a setting; omitted settings are unchanged. */
 export type WrittenSettings = z.input<typeof settingsShape>;
 type Configure = Extract<Operation, { readonly op: 'jobs.configure' }>;
 
-/** Names of people, and what the log calls them. */
+/** Maps each API setting to its fields in the `jobs.configure` operation. */
 const names = {
   paused: ['isPaused'],
   concurrency: ['concurrency'],
@@ -45,7 +45,7 @@ const names = {
   defaults: ['priority', 'rules'],
 } as const satisfies Readonly<Record<keyof Settings, Configure['unset']>>;
 
-/** What is named and has no value is usual again; what is not named stays as it is. */
+/** Builds the operation. Null settings are reset, and omitted settings are unchanged. */
 export function configureOf(queue: string, body: Settings): Configure {
   const settings = {
     isPaused: body.paused || undefined,

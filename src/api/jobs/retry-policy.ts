@@ -2,7 +2,7 @@ import { z } from 'zod';
 import { priorityMax, type RulesGiven, usualRules } from '../../machines/jobs/job.ts';
 import { milliseconds, wholeFrom } from './job-fields.ts';
 
-/* How jobs are tried: said of a job, a schedule, or of all jobs of a queue. */
+/* Retry and timeout options, which can be set on a job, a schedule or a queue. */
 
 const attemptsMax = 1000;
 
@@ -14,7 +14,7 @@ const backoff = z
   })
   .refine(({ ms, maxMs = ms }) => maxMs >= ms, {
     path: ['maxMs'],
-    error: 'which is less than "ms", the first pause',
+    error: 'which is less than "ms", the initial retry delay',
   });
 
 export const ruleFields = {
@@ -26,7 +26,7 @@ export const ruleFields = {
 };
 type RulesBody = z.output<z.ZodObject<typeof ruleFields>>;
 
-/** What is not said of them, the queue says, or it is as usual. */
+/** Returns the options that were set. The others fall back to the queue or global defaults. */
 export function rulesOf({
   maxAttempts,
   backoff,
@@ -38,14 +38,14 @@ export function rulesOf({
   return { maxAttempts, backoff: backoff && backoffOf(backoff), leaseMs, timeoutMs };
 }
 
-/** The first pause may be longer than the longest one usually is. */
+/** Raises the default `maxMs` if the initial delay exceeds it. */
 const backoffOf = ({ kind, ms, maxMs }: NonNullable<RulesBody['backoff']>) => ({
   kind,
   ms,
   maxMs: maxMs ?? Math.max(ms, usualRules.backoff.maxMs),
 });
 
-/** As they are told; null: the queue says it, or it is as usual. */
+/** Builds the response fields. Null means that the queue or global default applies. */
 export const rulesBody = ({
   maxAttempts,
   backoff,

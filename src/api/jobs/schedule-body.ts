@@ -8,7 +8,7 @@ import { rulesBody } from './retry-policy.ts';
 
 type Scheduled = QueryAnswer<'schedules.list'>['schedules'][number];
 
-/** A schedule as it is told, as JSON; the payload of its jobs stands there as it was written. */
+/** Serializes a schedule to JSON. The payload keeps its original bytes. */
 export function scheduleText(scheduled: Scheduled): string {
   const { id, timing, queue, type, group, priority, ttlMs, rules, missed } = scheduled;
   const nextMs = slotAfter(timing, scheduled.throughMs, peoplesCalendar);

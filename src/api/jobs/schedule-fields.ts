@@ -8,9 +8,9 @@ import { writtenMember } from '../core/raw-json.ts';
 import { milliseconds, nameUpTo } from './job-fields.ts';
 import { workFields, workOf } from './new-jobs.ts';
 
-/* What people say of a schedule, and how it is told. */
+/* Validates a schedule and converts it to a `schedules.put` operation. */
 
-const cronProblem = 'expected a pattern of cron that comes again, such as "0 8 * * MON-FRI"';
+const cronProblem = 'expected a cron pattern with a future occurrence, such as "0 8 * * MON-FRI"';
 
 export const scheduleShape = z
   .strictObject({
@@ -29,7 +29,7 @@ export const scheduleShape = z
   })
   .refine(({ cron, timezone }) => cron !== undefined || timezone === undefined, {
     path: ['timezone'],
-    error: 'but "everyMs" is the same in all of them',
+    error: 'but a time zone applies only to "cron", not to "everyMs"',
   })
   .refine(({ cron, timezone }) => cron === undefined || comesAgain(cron, timezone), {
     path: ['cron'],

@@ -4,7 +4,7 @@ import { progressMaxBytes, resultMaxBytes } from '../../machines/jobs/job.ts';
 import type { Operation } from '../../machines/runtime/registry.ts';
 import { anyJson, errorText, jobId, milliseconds, jobToken as token } from './job-fields.ts';
 
-/** What a worker says of a job that it has, by what that does. */
+/** The request schema for each action that a worker can take on a claimed job. */
 export const workerWords = {
   complete: z.strictObject({ token, result: anyJson.optional() }),
   fail: z
@@ -16,14 +16,14 @@ export const workerWords = {
     })
     .refine(({ retry, delayMs }) => retry || delayMs === undefined, {
       path: ['delayMs'],
-      error: 'but "retry" is false: there is nothing to wait for',
+      error: 'but "retry" is false, so there is no retry to delay',
     }),
   release: z.strictObject({ token }),
   heartbeat: z.strictObject({ token, progress: anyJson.optional() }),
 };
 export type WorkerAction = keyof typeof workerWords;
 
-/** Each by the name of what it does, where there are many. */
+/** One element of a batch request to `POST /v1/jobs/settle`. */
 export const workerWord = z.discriminatedUnion('action', [
   workerWords.complete.safeExtend({ action: z.literal('complete'), id: jobId }),
   workerWords.fail.safeExtend({ action: z.literal('fail'), id: jobId }),
@@ -33,7 +33,10 @@ export const workerWord = z.discriminatedUnion('action', [
 export type Said = z.output<typeof workerWord>;
 type Settle = Extract<Operation, { readonly op: 'jobs.settle' }>;
 
-/** As the machine takes it. `written` gives the JSON of a field; throws when it is too long. */
+/**
+ * Converts a request for the `jobs.settle` operation. `readJson` returns the raw JSON of a field
+ * and throws if it is too large.
+ */
 export function wordOf(
   said: Said,
   written: (name: 'result' | 'progress', maxBytes: number) => ByteString | undefined,

@@ -1,7 +1,7 @@
 import { type ByteString, bytesOf } from '../../common/codec/byte-string.ts';
 import type { Item } from '../../machines/kv/item.ts';
 
-/** A key as JSON; a value that is no UTF-8 text stands there in base64. */
+/** Builds the JSON body of a key-value item. Bytes that are not valid UTF-8 are sent as base64. */
 export const itemBody = (item: Item): object => ({
   ...keyBody(item.key),
   ...(item.value === undefined ? {} : valueBody(item.value)),

@@ -4,7 +4,7 @@ import type { Exchange } from '../http/exchange.ts';
 import { type Route, route } from '../http/route.ts';
 import { assertReady } from './readiness.ts';
 
-/** For those who watch: is the process alive, can it serve, what are its figures. */
+/** Liveness probe, readiness probe and Prometheus metrics. */
 export const healthRoutes: readonly Route[] = [
   route({
     method: 'get',
@@ -25,7 +25,7 @@ export const healthRoutes: readonly Route[] = [
   }),
 ];
 
-/** Ready is who can serve: as /v1/cluster says, and for its reason. */
+/** Reports readiness, using the same health assessment as `/v1/cluster`. */
 async function showReadiness(ctx: Exchange, { client, ownServer }: GatewayContext): Promise<void> {
   const view = await viewCluster(client);
   assertReady(view, ownServer);

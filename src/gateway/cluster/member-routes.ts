@@ -29,19 +29,22 @@ const replaceShape = z
   .strictObject({
     with: name.optional(),
     address: addressShape.optional(),
-    /** Also while the directory that is given up still answers. */
+    /** Replaces the member even if it is still running with its old data directory. */
     force: z.boolean().default(false),
   })
   .superRefine(({ with: other, address }, context) => {
     if (address === undefined || other !== undefined) return;
     const message =
-      'but "with" is missing: it is the address of another server that is named there';
+      'but "with" is missing: set it to the name of the replacement server';
     context.addIssue({ code: 'custom', path: ['address'], message });
   });
 
-const ifUnknown = 'GET /v1/cluster shows it under changes; asked again, it changes nothing more.';
+const ifUnknown = 'Check "changes" in GET /v1/cluster. The request is safe to retry.';
 
-/** Who belongs to the cluster. Answered once a majority knows; /v1/cluster shows the progress. */
+/**
+ * Membership changes. The routes respond once a majority has accepted the change; `/v1/cluster`
+ * shows its progress.
+ */
 export const memberRoutes: readonly Route[] = [
   route({
     method: 'put',
@@ -83,8 +86,9 @@ export const memberRoutes: readonly Route[] = [
 ];
 
 /**
- * Another server comes in its place, and it goes when that one votes. One that votes already does
- * not come: the member would go at once.
+ * Returns the changes that replace a member with another server. The member leaves once its
+ * replacement is a voter. An existing voter is rejected as the replacement, because the member
+ * would leave immediately.
  */
 async function takingOver(
   context: GatewayContext,
@@ -95,10 +99,10 @@ async function takingOver(
   const put = putOf(context, id, other.id, other.address);
   const { members } = await context.client.currentConfig(deadlineMs);
   const isVoter = members.some(member => member.id === other.id && member.isVoter);
-  // Asked once more, it may have come meanwhile.
+  // On a retry, the member is already leaving and its replacement may have become a voter.
   if (!isVoter || isLeaving) return [put, { type: 'remove', id }];
-  const detail = `${other.id} is a member already, and cannot come in the place of ${id}`;
-  const hint = `Name a new server; or take ${id} out: DELETE /v1/members/${id}.`;
+  const detail = `${other.id} is already a voting member and cannot replace ${id}`;
+  const hint = `Specify a new server, or remove ${id} with DELETE /v1/members/${id}.`;
   throw new RequestProblem('alreadyMember', detail, hint);
 }
 
@@ -113,29 +117,32 @@ function putOf(
   if (place !== undefined && other !== id) return { type: 'put', id: other, address: place };
   const detail =
     other === id
-      ? `"with" is "${id}", which cannot take its own place`
-      : `"address" is missing: no server "${other}" is listed here`;
-  const hint = `Name another server and its address: {"with":"n4","address":"localhost:50055"}.`;
+      ? `"with" is "${id}", but a server cannot replace itself`
+      : `"address" is missing, and server "${other}" is not in the gateway's configuration`;
+  const hint = 'Specify another server and its address: {"with":"n4","address":"localhost:50055"}.';
   throw new RequestProblem('wrongShape', detail, hint);
 }
 
-/** Its data directory is lost, and it shall come back with an empty one. */
+/** Returns the change that lets a member rejoin with an empty data directory. */
 async function givingUp(
   client: ClusterClient,
   { id, directoryId }: Member,
   force: boolean,
 ): Promise<readonly MemberChange[]> {
-  // It has none yet: so it may come with any.
+  // A member with no registered directory can already join with any directory.
   if (directoryId === undefined) return [];
   if (!force && (await stillAnswers(client, id, directoryId))) {
-    const detail = `${id} still answers with the data directory that would be given up`;
-    const hint = `Stop ${id} first; or send {"force":true}, and what is in it counts no more.`;
+    const detail = `${id} is still running with the data directory to be replaced`;
+    const hint = `Stop ${id} first, or send {"force":true} to abandon the data in that directory.`;
     throw new RequestProblem('stillThere', detail, hint);
   }
   return [{ type: 'replace', id, directoryId }];
 }
 
-/** To us, or to the leader: we may be the one that is cut off. */
+/**
+ * Checks whether the member is still running with this directory. The leader's view counts too,
+ * because the gateway may be partitioned from the member.
+ */
 async function stillAnswers(
   client: ClusterClient,
   id: NodeId,

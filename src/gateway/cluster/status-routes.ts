@@ -17,12 +17,12 @@ const transferShape = z.strictObject({
   to: z.string({ error: 'expected the name of a server' }).optional(),
 });
 
-/** Hands the leadership over, to a server or to the best one, and tells who leads then. */
+/** Transfers leadership to the given server, or to the best candidate if none is given. */
 const transferLeadership = route({
   method: 'post',
   path: '/v1/leader/transfer',
   body: optionalJsonBody(transferShape, '{"to":"n2"}'),
-  ifUnknown: 'GET /v1/cluster shows who leads.',
+  ifUnknown: 'Check the current leader with GET /v1/cluster.',
   async answer(ctx, { client }, { body, deadlineMs }) {
     const startedAt = Date.now();
     const leader = await client.transferLeadership(body.to, deadlineMs);
@@ -38,7 +38,7 @@ const showGossip = route({
     const { server } = query;
     if (server === undefined || server === '') {
       const known = client.servers.map(({ id }) => id).join(', ');
-      const hint = `Name one of ${known}: /v1/gossip?server=${client.servers[0]?.id}`;
+      const hint = `Specify one of ${known}: /v1/gossip?server=${client.servers[0]?.id}`;
       throw new RequestProblem('badParameter', 'the parameter "server" is missing', hint);
     }
     const { facts, leader, connectedPeers } = await client.describe(server, deadlineMs);
@@ -51,7 +51,7 @@ const showGossip = route({
   },
 });
 
-/** How the cluster does, and what its servers know of each other. */
+/** Cluster status, the gossip map and leadership transfer. */
 export const clusterRoutes: readonly Route[] = [
   route({ method: 'get', path: '/v1/cluster', answer: showCluster }),
   showGossip,
@@ -77,7 +77,7 @@ async function showCluster(ctx: Exchange, context: GatewayContext): Promise<void
   };
 }
 
-/** A broker is a door for others; a client writes for itself. */
+/** Describes a connected caller. Gateways have the role `broker`, and SDK clients `client`. */
 const callerBody = ({ address, door }: ClusterView['callers'][number]) => ({
   role: door ? 'broker' : 'client',
   address,
@@ -85,7 +85,7 @@ const callerBody = ({ address, door }: ClusterView['callers'][number]) => ({
   server: door?.server ?? null,
 });
 
-/** A server of another cluster: either our file has its address, or its file has one of ours. */
+/** Describes a peer from another cluster, contacted because of a misconfigured address. */
 const foreignBody = (foreigner: ForeignView) => ({
   server: foreigner.server,
   cluster_id: foreigner.clusterId,

@@ -8,31 +8,31 @@ import type { Turnstile } from './guards/concurrency-limiter.ts';
 import type { StreamLimiter } from './guards/stream-limiter.ts';
 import type { GatewayMetrics } from './metrics/metrics.ts';
 
-/** What the routes of the client server stand on. */
+/** Dependencies shared by all route handlers. */
 export type GatewayContext = {
   readonly client: ClusterClient;
   readonly metrics: GatewayMetrics;
   readonly watches: WatchHub;
   readonly streams: StreamLimiter;
-  /** Those who wait for locks here. */
+  /** Requests waiting for a lock at this gateway. */
   readonly line: LockLine;
-  /** Workers that want jobs here. */
+  /** Claim requests waiting for jobs at this gateway. */
   readonly claims: JobClaims;
-  /** Those who wait here for jobs to come to rest. */
+  /** Requests waiting for a job to reach a terminal state. */
   readonly resting: RestingJobs;
   readonly turnstile: Turnstile;
   readonly clusterName: string;
   readonly bodyMaxBytes: number;
-  /** Names under which we are reached, beside addresses and localhost. */
+  /** Names accepted in the Host header, in addition to IP addresses and localhost. */
   readonly allowedHosts: readonly string[];
-  /** What the servers run for others; undefined: nothing, as far as is known here. */
+  /** The `workloads` section of the gateway's configuration, if present. */
   readonly workloads: Workloads | undefined;
-  /** The servers of the configuration, with what people want to know of them. */
+  /** The configured servers, by name. */
   readonly nodes: Readonly<
     Record<string, { host: string; port: number; zone?: string | undefined }>
   >;
-  /** The server in whose process this is; undefined: a client server that stands alone. */
+  /** The server whose process hosts this gateway. Undefined for a standalone gateway. */
   readonly ownServer: string | undefined;
-  /** Tells of what went wrong inside. */
+  /** Reports an internal error together with its request ID. */
   readonly onError: (request: string, error: Error) => void;
 };

@@ -1,7 +1,7 @@
 import type { Context } from 'koa';
 import type { GatewayState } from './request-state.ts';
 
-/** A request and its answer, as routes see them: at each door they are the same. */
+/** The subset of Koa's context that routes use. The fast path implements it too. */
 export type Exchange = Pick<
   Context,
   | 'method'
@@ -21,6 +21,6 @@ export type Exchange = Pick<
   | 'respond'
 > & {
   state: GatewayState;
-  /** What stands in the path where the route has names, as it was sent. */
+  /** Path parameter values, still percent-encoded. */
   captures?: readonly string[];
 };

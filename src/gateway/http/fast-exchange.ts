@@ -2,7 +2,7 @@ import type { IncomingMessage, OutgoingHttpHeaders, ServerResponse } from 'node:
 import type { Exchange } from './exchange.ts';
 import type { GatewayState } from './request-state.ts';
 
-/** Routes ask for a dozen names; a text that was just made is slow to look a property up with. */
+/** Caches lowercase header names, because property lookup with a newly created string is slow. */
 const headerKeys = new Map<string, string>();
 
 function keyOfHeader(name: string): string {
@@ -15,7 +15,7 @@ function keyOfHeader(name: string): string {
 
 const ignore = (): void => undefined;
 
-/** What Koa does for a route, as far as the quick door needs it: no more than Node.js itself. */
+/** A minimal replacement for Koa's context, built directly on `node:http` for the fast path. */
 export class QuickExchange implements Exchange {
   readonly req: IncomingMessage;
   readonly res: ServerResponse;
@@ -27,9 +27,9 @@ export class QuickExchange implements Exchange {
   readonly state: GatewayState = { requestId: '' };
   respond = true;
   #status: number | undefined;
-  /** An object goes as JSON; texts and bytes have a type that was set before. */
+  /** An object is sent as JSON. For a string or Buffer, the route must set `type`. */
   body: unknown;
-  /** By their names as they are written. */
+  /** Response headers. Names are case-sensitive here. */
   readonly #headers: OutgoingHttpHeaders = {};
 
   constructor(req: IncomingMessage, res: ServerResponse, captures: readonly string[]) {
@@ -74,7 +74,7 @@ export class QuickExchange implements Exchange {
     this.#headers['Content-Length'] = String(length);
   }
 
-  /** Who has a body and says nothing else is well. */
+  /** Defaults to 200 if a body is set and to 404 otherwise, as in Koa. */
   get status(): number {
     return this.#status ?? (this.body === undefined ? 404 : 200);
   }
@@ -87,10 +87,10 @@ export class QuickExchange implements Exchange {
     this.res.writeHead(this.status, this.#headers).flushHeaders();
   }
 
-  /** Writes the answer. */
+  /** Sends the response. */
   end(): void {
     const { body } = this;
-    // Whoever has hung up wants none.
+    // A write error means that the client has disconnected.
     this.res.on('error', ignore);
     if (body === undefined) {
       this.res.writeHead(this.status, this.#headers).end();

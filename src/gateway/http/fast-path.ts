@@ -5,12 +5,11 @@ import type { Route } from './route.ts';
 import { serveRequest } from './serve-request.ts';
 
 /*
- * Requests that come by the thousand go past Koa, which costs more than all the rest of a small
- * one: the same routes answer them, over Node.js alone. Everything else is left to Koa, and so is
- * whatever is odd about a request.
+ * The fast path serves high-volume routes without Koa, whose overhead dominates small requests. It
+ * runs the same route handlers. Other routes and unusual URLs fall back to Koa.
  */
 
-/** By method and path, each with a name at its end or none. */
+/** The routes on the fast path. A path may have one parameter, at its end. */
 const quickRoutes: readonly string[] = [
   'post /put_all',
   'post /put_key',
@@ -19,12 +18,12 @@ const quickRoutes: readonly string[] = [
   'post /v1/txn',
   'post /v1/jobs',
 ];
-/** Nothing that two readers of addresses could read in two ways. */
+/** Printable ASCII without `#`: URLs that Koa and the fast path parse identically. */
 const plainUrl = /^\/[\x21\x22\x24-\x7e]*$/;
 
 type Found = { readonly route: Route; readonly captures: readonly string[] };
 
-/** Begins to serve a request, or returns false and has not touched it. */
+/** Creates a handler that serves a fast-path request, or returns false and leaves it untouched. */
 export function quickDoor(
   routes: readonly Route[],
   context: GatewayContext,
@@ -47,7 +46,7 @@ export function quickDoor(
   };
 }
 
-/** The route that Koa's router would find, too. */
+/** Creates a matcher for the fast-path routes. Every match must agree with Koa's router. */
 export function finderOf(
   routes: readonly Route[],
 ): (request: Pick<IncomingMessage, 'method' | 'url'>) => Found | undefined {

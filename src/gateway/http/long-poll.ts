@@ -1,9 +1,12 @@
 import type { Exchange } from './exchange.ts';
 
-/** A connection on which nothing moves is cut off otherwise. */
+/** Added to the wait time so that the socket's idle timeout does not end a long poll. */
 const silenceMs = 60_000;
 
-/** For requests that are answered late: tells when whoever has asked has gone. */
+/**
+ * Returns a signal that aborts when the client disconnects. For a long poll (`waitMs` > 0), also
+ * extends the socket timeout and releases the request's concurrency permit.
+ */
 export function goneWith(ctx: Exchange, waitMs: number): AbortSignal {
   const gone = new AbortController();
   ctx.res.once('close', () => gone.abort());

@@ -6,19 +6,19 @@ import { writtenPath } from './route.ts';
 
 type Layers = Router['stack'];
 
-/** Whatever no route has taken: an unknown path, or a known one with another method. */
+/** Rejects an unmatched request: 404 for an unknown path, or 405 for an unsupported method. */
 export function refuseUnknownPath(ctx: Context, layers: Layers): never {
   const known = layers.filter(layer => layer.match(ctx.path));
   if (known.length === 0) {
     const paths = layers.map(({ path }) => writtenPath(String(path)));
-    const detail = `there is nothing at ${ctx.path}${suggestion(ctx.path, paths)}`;
-    throw new RequestProblem('notFound', detail, `There are ${requestsOf(layers)}.`);
+    const detail = `no endpoint matches ${ctx.path}${suggestion(ctx.path, paths)}`;
+    throw new RequestProblem('notFound', detail, `Endpoints: ${requestsOf(layers)}.`);
   }
   const methods = methodsOf(known);
   ctx.set('Allow', methods);
   throw new RequestProblem(
     'methodNotAllowed',
-    `${ctx.path} does not take ${ctx.method}`,
+    `${ctx.path} does not support ${ctx.method}`,
     `Use ${methods}.`,
   );
 }
@@ -26,7 +26,7 @@ export function refuseUnknownPath(ctx: Context, layers: Layers): never {
 const methodsOf = (layers: Layers): string =>
   [...new Set(layers.flatMap(({ methods }) => methods))].join(', ');
 
-/** All of them, each path once: `GET, PUT, DELETE /v1/kv/{key}; …`. HEAD goes without saying. */
+/** Lists the endpoints by path, omitting HEAD: `GET, PUT, DELETE /v1/kv/{key}; …`. */
 function requestsOf(layers: Layers): string {
   const paths = new Set(layers.map(({ path }) => path));
   return [...paths]

@@ -1,27 +1,30 @@
 import { ClusterError } from '../../common/errors/cluster-error.ts';
 
-/** A write that was let in. */
+/** A write's slot in the concurrency limiter. */
 export type Visit = {
-  /** Bytes of its body have come. Returns why they cannot be kept, if they cannot. */
+  /** Counts received body bytes. Returns an error if the shared byte limit is exceeded. */
   took(bytes: number): Error | undefined;
-  /** It waits for something else than its turn. */
+  /** Releases the slot early, for example before a long poll. */
   leave(): void;
 };
 
-/** What is known of a request beside what it says. */
+/** State that the gateway tracks for each request. */
 export type GatewayState = {
   requestId: string;
-  /** What helps somebody who does not know whether this request had its effect. */
+  /** The hint to send if the outcome of this request is unknown. */
   ifUnknown?: string;
-  /** Its deadline, on the clock of `performance`; it counts from the arrival of its head. */
+  /** The deadline as a `performance.now()` time, counted from the arrival of the headers. */
   endsAtMs?: number;
-  /** Of a write, while it is under way. */
+  /** Set once the concurrency limiter admits a write. */
   visit?: Visit;
 };
 
-/** What is left of the time of a request. Throws when that is over: nothing has happened yet. */
+/**
+ * Returns the time until the request's deadline. Throws `overloaded` if it has passed, so call this
+ * only before the request can have had an effect.
+ */
 export function leftMs({ state: { endsAtMs = 0 } }: { readonly state: GatewayState }): number {
   const left = endsAtMs - performance.now();
   if (left > 0) return Math.ceil(left);
-  throw new ClusterError('overloaded', 'its time was over before it could be begun');
+  throw new ClusterError('overloaded', 'the request timed out before the gateway could start it');
 }

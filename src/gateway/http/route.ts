@@ -9,7 +9,7 @@ import { idempotencyOf } from './request/idempotency.ts';
 import { deadlineMsOf, headersReader, paramsReader, queryReader } from './request/parameters.ts';
 import { leftMs } from './request-state.ts';
 
-/** One kind of request: everything that it may say has a shape, and whatever else is refused. */
+/** An HTTP endpoint. Every input has a schema, and input that does not match is rejected. */
 export type Route = {
   readonly method: 'get' | 'post' | 'put' | 'patch' | 'delete';
   readonly path: string;
@@ -17,27 +17,27 @@ export type Route = {
   readonly query: z.ZodObject;
   readonly headers: z.ZodObject;
   readonly body: BodyRule<unknown>;
-  /** A write through the log: it may have an Idempotency-Key. */
+  /** True for a replicated write, which accepts an Idempotency-Key and is concurrency-limited. */
   readonly isWrite: boolean;
-  /** What helps somebody who does not know whether it had its effect. */
+  /** The hint to send when the outcome of a request is unknown. */
   readonly ifUnknown: string | undefined;
   readonly run: (ctx: Exchange, context: GatewayContext) => Promise<void>;
 };
 
-/** How a write is sent. */
+/** Options for submitting a write to the cluster. */
 export type Sending = {
-  /** What is left of the time that the client is willing to wait. */
+  /** The time left until the request's deadline. */
   readonly deadlineMs: number;
   readonly idempotency: Idempotency | undefined;
 };
 
-/** What was asked for, checked. */
+/** A validated request. */
 type Request<Params, Query, Headers, Body> = Sending & {
   readonly params: Params;
   readonly query: Query;
   readonly headers: Headers;
   readonly body: Body;
-  /** The body as it was written, but for trailing commas. */
+  /** The raw body, with any trailing commas removed. */
   readonly bytes: Uint8Array;
 };
 
@@ -45,7 +45,7 @@ type ObjectShape = z.ZodObject;
 const nothing = z.strictObject({});
 type Nothing = typeof nothing;
 
-const ifKeyed = 'Repeat it as it is, under the same Idempotency-Key: it counts once.';
+const ifKeyed = 'Retry the same request with the same Idempotency-Key; it is applied only once.';
 
 export function route<
   Params extends ObjectShape = Nothing,
@@ -54,7 +54,7 @@ export function route<
   Body = undefined,
 >(
   fields: Pick<Route, 'method' | 'path'> & {
-    /** In the order in which the path names them. */
+    /** The path parameters. Their order must match the path. */
     readonly params?: Params;
     readonly query?: Query;
     readonly headers?: Headers;
@@ -103,7 +103,7 @@ export function route<
   return { method, path, params, query, headers, body, isWrite, ifUnknown, run: runInTime };
 }
 
-/** A path as people write it: `/v1/locks/{name}`. */
+/** Formats a route path in documentation style: `/v1/locks/{name}`. */
 export const writtenPath = (path: string): string => path.replaceAll(/[:*](\w+)/g, '{$1}');
 
 export function addRoutes(router: Router, routes: readonly Route[], context: GatewayContext): void {

@@ -10,20 +10,20 @@ import type { GatewayState } from './request-state.ts';
 const retryAfterSeconds = 1;
 
 /**
- * All that happens to a request beside what its route does, whatever door it came through. What is
- * thrown becomes one clear answer; a stack trace stays inside.
+ * Runs a route with the handling shared by Koa and the fast path: request ID, origin checks,
+ * metrics and error responses. Stack traces are never sent to the client.
  */
 export async function serveRequest(
   ctx: Exchange,
   context: GatewayContext,
   route: {
     readonly run: () => Promise<unknown>;
-    /** Known once it runs: the path with its names. */
+    /** Returns the matched path pattern. Only valid after `run` has started. */
     readonly routeName: () => string;
   },
 ): Promise<void> {
   labelAnswer(ctx);
-  // A name under which the request can be found in the log.
+  // The ID links the response to the gateway's log.
   ctx.state.requestId = randomUUID();
   ctx.set('X-Request-Id', ctx.state.requestId);
   const hasEnded = context.metrics.begin(arrivedAtMs(ctx.req));
@@ -51,9 +51,9 @@ function problemFor(error: unknown, { requestId: request, ifUnknown }: GatewaySt
   }
   return problemOf({
     code: 'internal',
-    detail: 'the client server has failed at this request',
+    detail: 'the gateway failed with an internal error',
     outcome: 'unknown',
-    hint: 'Look for the request in the log of the client server.',
+    hint: "Search the gateway's log for the request ID.",
     request,
   });
 }
@@ -62,9 +62,9 @@ function answer(ctx: Exchange, problem: Problem): void {
   ctx.status = problem.status;
   ctx.type = 'application/problem+json';
   ctx.body = JSON.stringify(problem);
-  // What is still to come of its body would be waited for.
+  // Close the connection, or Node.js would keep waiting for the rest of the body.
   if (problem.code === 'requestTimeout') ctx.set('Connection', 'close');
-  // Elsewhere it is no matter of a second: there is no room for more jobs, say.
+  // Send Retry-After only for transient errors. A full queue is unlikely to clear within a second.
   if (problem.status === 503 || problem.code === 'overloaded') {
     ctx.set('Retry-After', String(retryAfterSeconds));
   }

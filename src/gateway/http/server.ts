@@ -9,12 +9,12 @@ import { inShortTurns } from './guards/request-scheduler.ts';
 import type { StreamLimiter } from './guards/stream-limiter.ts';
 
 export type DoorLimits = {
-  /** Connections that are served at a time. */
+  /** The maximum number of connections served concurrently. */
   readonly connectionsMax: number;
-  /** Headers that are not here by then never come. */
+  /** How long a client may take to send the request headers. */
   readonly headersTimeoutMs: number;
   readonly requestTimeoutMs: number;
-  /** A connection on which nothing moves, either way. */
+  /** A connection is closed after this long without traffic in either direction. */
   readonly silenceMs: number;
 };
 
@@ -25,14 +25,14 @@ export const doorLimits: DoorLimits = {
   silenceMs: 120_000,
 };
 
-/** More than are served: they are told so; and beyond these, nobody is even told. */
+/** This many connections over the limit get a 503. Further ones are dropped without a response. */
 const spareConnections = 64;
 const farewellMs = 1000;
 const retryAfterSeconds = 1;
-/** Node looks every 30 s by default, whatever the timeouts say. */
+/** By default, Node.js checks timeouts only every 30 s, however short they are. */
 const looksPerTimeout = 10;
 
-/** An HTTP server that no number of connections, and no slow one, can wear down. */
+/** Creates an HTTP server with a connection limit and timeouts for slow clients. */
 export function createDoor(
   handle: RequestListener,
   limits: DoorLimits = doorLimits,
@@ -72,8 +72,8 @@ export function createDoor(
 function turnAway(response: ServerResponse, connectionsMax: number): void {
   const problem = problemOf({
     code: 'tooManyConnections',
-    detail: `${connectionsMax} connections are open already`,
-    hint: 'Close some, or raise limits.httpConnectionsMax in the configuration.',
+    detail: `this gateway has reached its limit of ${connectionsMax} connections`,
+    hint: 'Close unused connections, or raise limits.httpConnectionsMax in the configuration.',
     outcome: 'rejected',
     request: randomUUID(),
   });

@@ -1,19 +1,18 @@
 import type { ServerResponse } from 'node:http';
 import type { WatchReader } from '../watch/shared-watch.ts';
 
-/** Who was told that it is too slow may still read that; then it is cut off. */
+/** How long a slow client has to read the `end` event before it is disconnected. */
 const farewellMs = 5000;
 
-/** What of a response is needed here; it may be that nobody reads it. */
+/** The subset of ServerResponse that an event stream uses. */
 type Response = Pick<
   ServerResponse,
   'writableEnded' | 'writableLength' | 'write' | 'end' | 'destroy' | 'once' | 'on'
 >;
 
 /**
- * A response that lives as long as a watch. After its last word nothing is written any more:
- * whoever does not read leaves it open for a while, and what comes after the end would be an
- * error.
+ * The server-sent event stream of one watch client. Writes after `end` are ignored: a stalled
+ * client keeps the response open for a while, and writing to an ended stream is an error.
  */
 export class EventResponse implements WatchReader {
   seen: number;
@@ -22,7 +21,7 @@ export class EventResponse implements WatchReader {
   constructor(response: Response, seen: number) {
     this.seen = seen;
     this.#response = response;
-    // That somebody has gone is told by its end.
+    // Disconnects are handled through the `close` event.
     response.on('error', () => undefined);
   }
 
@@ -34,7 +33,7 @@ export class EventResponse implements WatchReader {
     if (!this.#response.writableEnded) this.#response.write(bytes);
   }
 
-  /** Shows a reader of whom nothing has changed that somebody is there. */
+  /** Sends a comment to keep an idle stream alive. */
   ping(): void {
     this.write(':\n\n');
   }

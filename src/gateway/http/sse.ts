@@ -13,15 +13,15 @@ export const streamHeaders = { 'Cache-Control': 'no-store', 'X-Accel-Buffering':
 
 type EventStream<Name extends WatchName> = {
   readonly subject: WatchSubject<Name>;
-  /** Behind this revision. */
+  /** The stream starts after this revision. */
   readonly after: number;
-  /** Also while nothing happens the place is told, not only that somebody is there. */
+  /** Sends periodic `progress` events instead of keep-alive comments. */
   readonly tellsProgress: boolean;
-  /** What is told first. */
+  /** Encoded events to send right after the `start` event. */
   readonly opening?: string;
 };
 
-/** Answers with server-sent events, as long as the connection lives. */
+/** Streams server-sent events until the connection closes. */
 export async function answerEvents<Name extends WatchName>(
   ctx: Exchange,
   { watches }: GatewayContext,
@@ -31,7 +31,7 @@ export async function answerEvents<Name extends WatchName>(
   const { res } = ctx;
   res.writeHead(200, { 'Content-Type': 'text/event-stream', ...streamHeaders });
   const reader = new EventResponse(res, after);
-  // Whoever has hung up while the newest revision was asked for says it no more.
+  // If the client disconnected during the revision lookup, `close` will not fire again.
   if (ctx.method === 'HEAD' || res.closed) {
     res.end();
     return reader;
@@ -41,7 +41,7 @@ export async function answerEvents<Name extends WatchName>(
     if (tellsProgress) reader.write(progressText(reader.seen));
     else reader.ping();
   }, pingMs);
-  // It may be gone before it has been let in.
+  // The client may disconnect before `join` resolves.
   let leave: (() => void) | undefined;
   res.once('close', () => {
     clearInterval(pinging);
@@ -52,7 +52,7 @@ export async function answerEvents<Name extends WatchName>(
   return reader;
 }
 
-/** The same, behind what was seen; or from now on. */
+/** Streams the events after revision `seen`, or after the current revision if it is undefined. */
 export async function answerEventsFrom<Name extends WatchName>(
   ctx: Exchange,
   context: GatewayContext,
@@ -61,19 +61,22 @@ export async function answerEventsFrom<Name extends WatchName>(
 ): Promise<void> {
   context.streams.admit(ctx);
   const newest = context.watches.newestRevision(stream.subject.machine, deadlineMs);
-  // Who comes back while nobody leads is not sent away for that.
+  // A resuming client does not need the current revision, so it can reconnect without a leader.
   const looked = newest.catch(() => undefined);
   const after = seen ?? (await newest);
   const reader = await answerEvents(ctx, context, { ...stream, after });
   endOfFuture(reader, seen, await looked);
 }
 
-/** Of another cluster, or of one that has begun anew: it would wait for what never comes. */
+/**
+ * Ends a stream that resumes from a future revision, such as one from another or a re-created
+ * cluster. The client would otherwise wait indefinitely.
+ */
 function endOfFuture(
   reader: EventResponse,
   seen: number | undefined,
   newest: number | undefined,
 ): void {
   if (seen === undefined || newest === undefined || seen <= newest) return;
-  reader.end('future', `revision ${seen} is not there yet; the newest is ${newest}`);
+  reader.end('future', `revision ${seen} does not exist yet; the latest is ${newest}`);
 }

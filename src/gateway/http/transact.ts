@@ -7,7 +7,7 @@ import type { GatewayContext } from './context.ts';
 import type { Exchange } from './exchange.ts';
 import type { Sending } from './route.ts';
 
-/** A transaction that has had its effect. */
+/** The result of a transaction that was applied without aborting. */
 export type Done = {
   readonly succeeded: boolean;
   readonly answers: readonly Answer[];
@@ -16,7 +16,7 @@ export type Done = {
   readonly index: number;
 };
 
-/** What is written, through the log. Throws a problem when it cannot be done. */
+/** Runs a transaction through the replicated log. Throws a RequestProblem if it aborts. */
 export async function transact(
   ctx: Exchange,
   context: GatewayContext,
@@ -29,7 +29,7 @@ export async function transact(
   return { succeeded, answers, leader, term, index };
 }
 
-/** The same, for whoever tells of an abort in other words. */
+/** Like `transact`, but returns an aborted result so that the caller can build its own error. */
 export async function send(
   ctx: Exchange,
   { client }: GatewayContext,
@@ -41,7 +41,7 @@ export async function send(
   return answer;
 }
 
-/** Where it stands in the log: a read with this minIndex shows it. */
+/** Sets the log position and idempotency headers. Clients pass the index as a read's `minIndex`. */
 function describeWrite(ctx: Exchange, { term, index, isReplay, windowMs }: TransactAnswer): void {
   ctx.set('X-Raft-Term', String(term));
   ctx.set('X-Raft-Index', String(index));
@@ -50,7 +50,7 @@ function describeWrite(ctx: Exchange, { term, index, isReplay, windowMs }: Trans
   ctx.set('Idempotency-Window-Seconds', String(Math.floor(windowMs / 1000)));
 }
 
-/** One operation, and its answer. */
+/** Runs a single operation as a transaction and returns its result. */
 export async function operate<Op extends Operation['op']>(
   ctx: Exchange,
   context: GatewayContext,
@@ -62,7 +62,7 @@ export async function operate<Op extends Operation['op']>(
   return { answer: answerTo(operation.op, done.answers[0]), ...done };
 }
 
-/** The revision of the keys after all of it; undefined when they had no part in it. */
+/** Returns the key-value revision after a transaction, or undefined if no keys were involved. */
 export function revisionOf(answers: readonly Answer[]): number | undefined {
   const revisions = answers.filter(answer => 'revision' in answer).map(({ revision }) => revision);
   return revisions.length === 0 ? undefined : Math.max(...revisions);

@@ -9,7 +9,7 @@ import type { Sending } from '../http/route.ts';
 import { send } from '../http/transact.ts';
 import type { PostedJobs } from './parse-jobs.ts';
 
-/** Adds all of the jobs or none, and tells what has become of each. */
+/** Adds the jobs atomically and returns the ID and state of each. */
 export async function addJobs(
   ctx: Exchange,
   context: GatewayContext,
@@ -23,6 +23,6 @@ export async function addJobs(
   return { added, index, term, leader };
 }
 
-/** Who has sent one job knows which it is. */
+/** Builds the error, omitting the job's index if only one job was sent. */
 const notAdded = (reason: string, isOne: boolean): RequestProblem =>
   abortProblem(isOne ? reason.replace(/^(idConflict|parentNotFound) .*/, '$1') : reason);

@@ -39,7 +39,7 @@ const add = route({
   body: postedJobs,
   isWrite: true,
   ifUnknown:
-    'Repeat it if the jobs have ids of their own: those that are there are not added again.',
+    'The request is safe to retry if every job has an "id": existing jobs are not added again.',
   async answer(ctx, context, { body, ...sending }) {
     const { added, ...where } = await addJobs(ctx, context, body, sending);
     ctx.status = added.every(job => 'duplicate' in job) ? 200 : 201;
@@ -91,7 +91,7 @@ const show = route({
   },
 });
 
-/** The results of the jobs before it: with one request, unless they are many and large. */
+/** Returns the results of a job's parents, paginated if they are large. */
 const parents = route({
   method: 'get',
   path: `${onePath}/after`,
@@ -121,20 +121,20 @@ function untilAtRest(
   return resting.wait(id, over);
 }
 
-/** What people want of one job. */
+/** Creates the route that cancels, retries or promotes a single job. */
 const steer = (method: 'post' | 'delete', path: string, action: Steering): Route =>
   route({
     method,
     path,
     params,
     isWrite: true,
-    ifUnknown: 'Read the job: its state tells.',
+    ifUnknown: "Check the job's state with GET /v1/jobs/{id}.",
     async answer(ctx, context, { params: { id }, ...sending }) {
       const operation = { op: 'jobs.steer', action, ids: [id] } as const;
       const { answer, leader } = await operate(ctx, context, operation, sending);
       const [{ type, state } = { type: 'notFound', state: undefined }] = answer.outcomes;
       if (type === 'notFound') throw jobNotFound(id);
-      // Cancelled twice is cancelled.
+      // Cancelling is idempotent.
       if (type === 'unfit' && !(action === 'cancel' && state === 'cancelled')) {
         throw wrongState(state, action);
       }
@@ -152,7 +152,7 @@ const manyShape = z
   })
   .superRefine(({ action, state }, context) => {
     if (isFit[action]({ state })) return;
-    const message = `expected one of those that "${action}" is for: ${fitFor(action)}`;
+    const message = `expected a state that allows "${action}": ${fitFor(action)}`;
     context.addIssue({ code: 'custom', path: ['state'], message });
   });
 type Many = z.output<typeof manyShape>;
@@ -161,7 +161,7 @@ const steerMany = route({
   method: 'post',
   path: '/v1/jobs/bulk',
   body: jsonBody(manyShape, '{"action":"retry","queue":"mail","state":"dead"}'),
-  ifUnknown: 'Send it again: what is done already is no longer in that state.',
+  ifUnknown: 'The request is safe to retry: jobs already processed have left the selected state.',
   async answer(ctx, context, { body, deadlineMs }) {
     const gone = goneWith(ctx, 0);
     const sending = { deadlineMs, idempotency: undefined };
@@ -182,9 +182,9 @@ const steerMany = route({
 type Piece = { readonly count: number; readonly next: JobPlace | undefined };
 
 const stoppedAfter = (count: number, { message }: Error): ClusterError =>
-  new ClusterError('outcomeUnknown', `${count} are done; then it went no further: ${message}`);
+  new ClusterError('outcomeUnknown', `the bulk action stopped after ${count} jobs: ${message}`);
 
-/** So many that nobody else has to wait for it. */
+/** Processes one bounded chunk of a bulk action, so that it does not block other requests. */
 async function nextPiece(
   ctx: Exchange,
   context: GatewayContext,
@@ -199,7 +199,7 @@ async function nextPiece(
   return (await client.query('jobs.countMany', choice, demand, sending.deadlineMs)).answer;
 }
 
-/** Work that somebody wants done: adding it, looking at it, and changing one's mind. */
+/** Routes to add, inspect, cancel, retry and promote jobs. */
 export const jobRoutes: readonly Route[] = [
   add,
   list,

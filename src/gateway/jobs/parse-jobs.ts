@@ -8,21 +8,21 @@ import { type BodyRule, flagsOf, largeBody } from '../http/request/bodies.ts';
 import { parseJsonBody } from '../http/request/parse-json.ts';
 import { readBody } from '../http/request/read-body.ts';
 
-/** One JSON text on each line. No form can send it. */
+/** Newline-delimited JSON. It needs no CSRF check because HTML forms cannot send this type. */
 const linesType = 'application/x-ndjson';
 const lineBreak = 0x0a;
 
-/** What somebody has written, value by value, with the bytes of each. */
+/** The parsed values of a body, with the raw bytes of each. */
 type Written = {
   readonly values: readonly unknown[];
   readonly texts: readonly Uint8Array[];
-  /** An object that came alone is spoken of without its place. */
+  /** True for a single object, whose errors omit the index. */
   readonly isOne: boolean;
 };
 
 export type PostedJobs = { readonly jobs: readonly NewJob[]; readonly isOne: boolean };
 
-/** Jobs to add: one, an array of them, or one on each line. Their payloads keep their bytes. */
+/** Reads one job, an array of jobs, or NDJSON. Payloads keep their original bytes. */
 export const postedJobs: BodyRule<PostedJobs> = {
   shape: newJobsShape,
   async read(ctx, bodyMaxBytes) {
@@ -50,7 +50,7 @@ function writtenInLines(body: Uint8Array): Written {
     const line = trimJson(body.subarray(start, end < 0 ? body.length : end));
     start = end < 0 ? body.length : end + 1;
     number += 1;
-    // The last line may end, too.
+    // Blank lines are allowed.
     if (line.length === 0) continue;
     const { value, bytes } = parseLine(line, number);
     values.push(value);

@@ -29,7 +29,7 @@ const queues = route({
     const all = { queue: undefined };
     const { answer, view } = await client.query('jobs.queues', all, query, deadlineMs);
     describeRead(ctx, view);
-    // Where nobody can tell of the last minute, all else is told.
+    // Rates are best-effort: the queues are still listed if this call fails.
     const seen = await client
       .describe(view.server, deadlineMs, { wantsQueues: true })
       .catch(() => undefined);
@@ -44,7 +44,7 @@ const queues = route({
   },
 });
 
-/** As the answering server has seen it: how many a second, over the last one and the last sixty. */
+/** Reports jobs per second over the last second and minute, as seen by the responding server. */
 function activityBody(activity: QueueActivity | undefined) {
   const ratesOf = (mark: string) => {
     const { lastSecond = 0, lastMinute = 0 } = activity?.rates[mark] ?? {};
@@ -70,7 +70,7 @@ const workers = route({
 
 const params = z.strictObject({ queue: queueName });
 
-/** Whatever has a name is a queue: one that nobody has used yet is empty. */
+/** Queues exist implicitly, so an unused name returns an empty queue. */
 const one = route({
   method: 'get',
   path: '/v1/queues/:queue',
@@ -89,14 +89,14 @@ const configure = route({
   params,
   body: jsonBody(settingsShape, '{"paused":true}'),
   isWrite: true,
-  ifUnknown: 'Send it again: settings are the same however often they are made.',
+  ifUnknown: 'The request is safe to retry: applying the same settings twice has no effect.',
   async answer(ctx, context, { params: { queue }, body, ...sending }) {
     const { answer, leader } = await operate(ctx, context, configureOf(queue, body), sending);
     ctx.body = { queue, ...settingsBody(answer.settings), leader };
   },
 });
 
-/** Every change of state of jobs, as server-sent events. */
+/** Streams job state changes as server-sent events. */
 const events = route({
   method: 'get',
   path: '/v1/jobs/events',
@@ -108,11 +108,14 @@ const events = route({
   headers: z.strictObject({ 'Last-Event-ID': revision.optional() }),
   async answer(ctx, context, { query: { queue, id, after }, headers, deadlineMs }) {
     const subject = { machine: 'jobs', filter: { queue, id }, words: jobWords } as const;
-    // A browser that comes back repeats the address: what it has seen counts more.
+    // EventSource reconnects with the original URL, so Last-Event-ID takes precedence.
     const seen = headers['Last-Event-ID'] ?? after;
     await answerEventsFrom(ctx, context, { subject, tellsProgress: false }, { seen, deadlineMs });
   },
 });
 
-/** How the work goes on. `events` stands before the jobs, for it could be one. */
+/**
+ * Routes for queues, workers and job events. They must be registered before `jobRoutes`, whose
+ * `/v1/jobs/:id` would also match `/v1/jobs/events`.
+ */
 export const jobQueueRoutes: readonly Route[] = [queues, one, configure, workers, events];

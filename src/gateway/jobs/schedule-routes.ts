@@ -21,7 +21,7 @@ const put = route({
     isLarge: true,
   }),
   isWrite: true,
-  ifUnknown: 'Send it again: a schedule is the same however often it is made.',
+  ifUnknown: 'The request is safe to retry: it replaces the schedule with the same ID.',
   async answer(ctx, context, { params: { id }, body, bytes, ...sending }) {
     const operation = putScheduleOf(id, body, bytes);
     const { answer, leader } = await operate(ctx, context, operation, sending);
@@ -70,7 +70,7 @@ const remove = route({
   path: onePath,
   params,
   isWrite: true,
-  ifUnknown: 'Remove it again: a 404 says that it is gone.',
+  ifUnknown: 'Retry the request. A 404 means that the schedule is already deleted.',
   async answer(ctx, context, { params: { id }, ...sending }) {
     const operation = { op: 'schedules.remove', id } as const;
     const { answer, leader } = await operate(ctx, context, operation, sending);
@@ -83,8 +83,8 @@ const scheduleNotFound = (id: string): RequestProblem =>
   new RequestProblem(
     'scheduleNotFound',
     `there is no schedule ${JSON.stringify(id)}`,
-    'GET /v1/schedules lists them.',
+    'List the schedules with GET /v1/schedules.',
   );
 
-/** Jobs that are made again and again. */
+/** Routes for schedules, which create recurring jobs. */
 export const scheduleRoutes: readonly Route[] = [put, list, show, remove];

@@ -12,11 +12,11 @@ import { jsonBody } from '../http/request/bodies.ts';
 import { type Route, route } from '../http/route.ts';
 import { addJobs } from './add-jobs.ts';
 
-/* The door of the course project: commands under ids, at any server. They are jobs of a queue. */
+/* `/submit` accepts a command with an ID at any server and stores it as a job. */
 
 const submittedQueue = 'submitted';
 const id = z.union([z.int().min(0), nameUpTo(ownIdMaxBytes)], {
-  error: `expected a whole number, or a text of 1 to ${ownIdMaxBytes} bytes`,
+  error: `expected a non-negative integer, or a string of 1 to ${ownIdMaxBytes} bytes`,
 });
 const command = anyJson.refine(value => value !== undefined, { error: 'expected any JSON value' });
 
@@ -28,7 +28,7 @@ const submit = route({
     isLarge: true,
   }),
   isWrite: true,
-  ifUnknown: 'Submit it again: under its id it counts once.',
+  ifUnknown: 'The request is safe to retry: commands are deduplicated by ID.',
   async answer(ctx, context, { headers, body, bytes, ...sending }) {
     if (headers['X-No-Forward'] === true) await demandLeader(context, sending.deadlineMs);
     const job = { queue: submittedQueue, id: String(body.id), payload: body.command };
@@ -42,21 +42,21 @@ const submit = route({
   },
 });
 
-/** Refuses, with the way to the leader, unless the server of this process leads. */
+/** Throws `notLeader` with the leader's address unless the server in this process is the leader. */
 async function demandLeader(context: GatewayContext, timeoutMs: number): Promise<void> {
   const { client, ownServer } = context;
   const leader = await leaderOf(client, ownServer, timeoutMs);
   if (leader !== undefined && leader === ownServer) return;
   const door = leader === undefined ? undefined : await doorOf(client, leader, timeoutMs);
-  const detail = leader === undefined ? 'and no leader is known' : `${leader} is, at ${door}`;
-  const hint = 'Ask the leader, or leave X-No-Forward out: then any server will do.';
+  const detail = leader === undefined ? 'no leader is known' : `the leader is ${leader} at ${door}`;
+  const hint = 'Send the request to the leader, or omit X-No-Forward to have it forwarded.';
   throw new RequestProblem('notLeader', `Not a leader; ${detail}`, hint, {
     ...(leader === undefined ? {} : { leader }),
     ...(door === undefined ? {} : { leader_address: door }),
   });
 }
 
-/** As the server of this process knows it, or else whoever takes our writes. */
+/** Returns the leader known to the local server, or to the client in a standalone gateway. */
 async function leaderOf(
   client: ClusterClient,
   ownServer: string | undefined,
@@ -66,7 +66,7 @@ async function leaderOf(
   return (await client.describe(ownServer, timeoutMs)).leader;
 }
 
-/** The HTTP door in the process of a server; where it has none, its own address. */
+/** Returns the URL of a server's embedded gateway, or its RPC address if it has none. */
 async function doorOf(
   client: ClusterClient,
   server: string,
@@ -78,7 +78,7 @@ async function doorOf(
   return door?.url ?? (place && formatAddress(place));
 }
 
-/** Who answers here, and who leads. */
+/** Reports the responding server and the current leader. */
 const hello = route({
   method: 'get',
   path: '/hello',

@@ -31,14 +31,14 @@ import { type Route, route } from '../http/route.ts';
 import { operate } from '../http/transact.ts';
 
 const waitMaxMs = 60_000;
-/** Who has what is the affair of the leader. */
+/** Only the leader is sure to know the current claims. */
 const byLease = { consistency: 'lease' } as const;
 
 const claimShape = z.strictObject({
   worker: workerName,
   queues: z
     .array(queueName)
-    .min(1, { error: 'which is empty: expected the name of a queue' })
+    .min(1, { error: 'which is empty: specify at least one queue' })
     .max(queuesPerClaimMax)
     .default(['default']),
   max: claimMax.default(1),
@@ -46,13 +46,13 @@ const claimShape = z.strictObject({
   waitMs: milliseconds(0, waitMaxMs).default(0),
 });
 
-/** Answers as soon as there is something to do, or with nothing when the time is over. */
+/** Long-polls for jobs. Returns an empty list if none is available within `waitMs`. */
 const claim = route({
   method: 'post',
   path: '/v1/jobs/claim',
   body: jsonBody(claimShape, '{"worker":"w1","queues":["mail"],"waitMs":30000}'),
   ifUnknown:
-    'Claim again: what did not reach you is taken back, at the latest when its lease ends.',
+    'Claim again. Undelivered jobs are requeued, at the latest when their leases expire.',
   async answer(ctx, { claims }, { body: { waitMs, leaseMs, ...wanted } }) {
     const signal = goneWith(ctx, waitMs);
     const claim = await claims.claim({ ...wanted, leaseMs }, { waitMs, signal });
@@ -62,7 +62,7 @@ const claim = route({
   },
 });
 
-/** Who has hung up does not get them: the next worker does, at once. */
+/** Releases the jobs for other workers if the client disconnects before the response is sent. */
 function handOver({ res }: Exchange, claims: JobClaims, claim: Claim): void {
   const giveBack = (): void => {
     if (!res.writableFinished) claims.giveBack(claim);
@@ -100,7 +100,7 @@ const say = (action: WorkerAction, ifUnknown: string): Route =>
   });
 const unknownJob: Outcome = { type: 'notFound', state: undefined };
 
-/** Many words at once, each with its own answer. */
+/** Completes, fails, releases or heartbeats a batch of jobs, with a separate result for each. */
 const settle = route({
   method: 'post',
   path: '/v1/jobs/settle',
@@ -110,7 +110,7 @@ const settle = route({
     { isLarge: true },
   ),
   isWrite: true,
-  ifUnknown: 'Send it again: what was accepted has its first answer.',
+  ifUnknown: 'The request is safe to retry: accepted actions return their original result.',
   async answer(ctx, context, { body: { jobs }, bytes, ...sending }) {
     const texts = splitJsonArray(jsonMember(bytes, 'jobs') ?? bytes);
     const words = jobs.map((said, at) =>
@@ -121,7 +121,7 @@ const settle = route({
   },
 });
 
-/** Whether a worker still has its jobs; to ask costs no entry of the log. */
+/** Checks whether a worker still holds its jobs, without writing to the log. */
 const held = route({
   method: 'post',
   path: '/v1/jobs/held',
@@ -150,13 +150,13 @@ const settled = (id: string | undefined, { type, state }: Outcome) => ({
   ...(type === 'accepted' ? {} : { code: type === 'notFound' ? 'jobNotFound' : 'staleToken' }),
 });
 
-/** Getting work, and telling what has become of it. */
+/** Routes that workers use to claim jobs and report their results. */
 export const jobWorkRoutes: readonly Route[] = [
   claim,
   settle,
   held,
-  say('heartbeat', 'Send it again: nothing is counted.'),
-  say('complete', 'Send it again: the same result is accepted once, and answered as before.'),
-  say('fail', 'Send it again: the same failure is counted once, and answered as before.'),
-  say('release', 'Send it again: the job is given back once.'),
+  say('heartbeat', 'The heartbeat is safe to retry.'),
+  say('complete', 'The request is safe to retry: the same result is recorded only once.'),
+  say('fail', 'The request is safe to retry: the same failure is counted only once.'),
+  say('release', 'The request is safe to retry: the job is released only once.'),
 ];

@@ -7,7 +7,7 @@ import { type Route, route } from '../http/route.ts';
 
 const defaultLimit = 100;
 const limitMax = 10_000;
-/** Of names that were chosen here; 256 bytes at most in any writing. */
+/** Long enough for the UUIDs that the gateway generates, and at most 256 bytes in UTF-8. */
 const batchMaxLength = 64;
 
 const readEntries = route({
@@ -29,7 +29,7 @@ const readEntries = route({
   },
 });
 
-/** Built as text, so that the posted objects keep their very bytes (numbers beyond doubles too). */
+/** Builds the JSON by concatenation, so entries keep their exact bytes, including large numbers. */
 function pageText(page: JournalPage, from: number, isLocal: boolean): string {
   const entries = page.entries.map(
     ({ seq, term, data }) => `{"seq":${seq},"term":${term},"data":${textInUtf8(data)}}`,
@@ -68,14 +68,13 @@ const readBatch = route({
       return;
     }
     const detail =
-      `up to log entry ${view.appliedIndex} there is no such batch among the newest ` +
-      `${answer.rememberedCount}; one that is still on its way may yet be committed`;
-    const hint = 'Ask again after the deadline of its request, or repeat that under its key.';
-    // Of the batch: it may be on its way, or too old to be remembered.
+      `the batch is not among the latest ${answer.rememberedCount} batches at log index ` + `${view.appliedIndex}; if it is still in flight, it may yet commit`;
+    const hint = "Check again after the write's deadline, or retry with its Idempotency-Key.";
+    // The batch's outcome is unknown: it may be in flight, or too old to be tracked.
     const fateless = { batch, state: 'not found', outcome: 'unknown' };
     throw new RequestProblem('batchNotFound', detail, hint, fateless);
   },
 });
 
-/** What was put, and what became of a batch. */
+/** Routes to read journal entries and to check whether a batch committed. */
 export const entriesRoutes: readonly Route[] = [readEntries, readBatch];

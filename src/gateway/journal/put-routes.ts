@@ -11,8 +11,7 @@ const putRoute = (path: string, body: BodyRule<Batch>): Route =>
     isWrite: true,
     body,
     ifUnknown:
-      'Ask GET /v1/batches/{batch} before you repeat it. With an Idempotency-Key it could be ' +
-      'repeated as it is.',
+      'Check GET /v1/batches/{batch} before retrying. Send writes with an Idempotency-Key ' + 'to make retries safe.',
     async answer(ctx, context, request) {
       const { count, data, wasMended } = request.body;
       const batchId = randomUUID();
@@ -37,13 +36,16 @@ const putRoute = (path: string, body: BodyRule<Batch>): Route =>
     },
   });
 
-/** Objects that people post, a batch or one alone. */
+/** Routes that append one JSON object or a batch of them to the journal. */
 export const putRoutes: readonly Route[] = [
   putRoute('/put_all', manyObjects),
   putRoute('/put_key', oneObject),
 ];
 
-/** Whose fate is open wants to know under which name to ask for it. */
+/**
+ * Adds the batch ID to errors with an unknown outcome, so the client can check whether the write
+ * committed.
+ */
 function ofBatch(error: unknown, batchId: string): unknown {
   const isOpen = error instanceof ClusterError && error.outcome === 'unknown';
   return isOpen ? new ClusterError(error.code, error.message, { batchId }) : error;

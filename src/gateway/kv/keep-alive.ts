@@ -2,10 +2,10 @@ import type { ClusterClient } from '../../client/cluster-client.ts';
 import type { Read } from '../../client/read/query.ts';
 import { ClusterError } from '../../common/errors/cluster-error.ts';
 
-/** What is said when no leader has answered, whether there is one or not. */
+/** Error codes that mean no leader responded, although one may have received the request. */
 const silences: readonly string[] = ['noLeader', 'overloaded'];
 
-/** Deadlines are the affair of the leader, which answers without the log. */
+/** Renews leases. This is a query, because the leader tracks lease deadlines in memory. */
 export async function keepLeasesAlive(
   client: ClusterClient,
   leases: readonly number[],
@@ -16,7 +16,7 @@ export async function keepLeasesAlive(
     return await client.query('leases.keepAlive', { leases }, demand, timeoutMs);
   } catch (error) {
     const isOpen = error instanceof ClusterError && silences.includes(error.code);
-    // For all other queries that is the same as an effect that there never was.
-    throw isOpen ? new ClusterError('outcomeUnknown', 'no leader has answered in time') : error;
+    // Unlike other queries, a keep-alive may have had an effect even though it got no response.
+    throw isOpen ? new ClusterError('outcomeUnknown', 'no leader responded in time') : error;
   }
 }

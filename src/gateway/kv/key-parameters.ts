@@ -12,18 +12,18 @@ import type { Condition, Operation } from '../../machines/runtime/registry.ts';
 const consistencyNames = ['lease', 'quorum', 'bounded', 'local'] as const;
 const stalenessMaxMs = 24 * 60 * 60 * 1000;
 
-/** The bytes of a key that somebody has written as text. */
+/** Validates a key and returns its UTF-8 bytes. Throws `badParameter` if it is invalid. */
 export function keyOf(text: string): ByteString {
   const problem = problemOfKey(text);
   if (problem === undefined) return utf8BytesOf(text);
   throw new RequestProblem(
     'badParameter',
     problem,
-    `A key has 1 to ${keyMaxBytes} bytes of UTF-8.`,
+    `A key must be 1 to ${keyMaxBytes} bytes of UTF-8.`,
   );
 }
 
-/** Like `keyOf`, for reads and deletes: also accepts a key that an upgrade has lengthened. */
+/** Like `parseKey`, for reads and deletes: also accepts a key that an upgrade has lengthened. */
 export const parseStoredKey = (text: string): ByteString =>
   isMigrated(text) ? utf8BytesOf(text) : keyOf(text);
 
@@ -32,10 +32,10 @@ const isMigrated = (text: string): boolean =>
 
 function problemOfKey(text: string): string | undefined {
   if (text === '') return 'the key is empty';
-  // Half a character has no bytes of its own: two such keys would be one.
-  if (hasHalfCharacter(text)) return 'the key has half a character in it';
+  // Every unpaired surrogate encodes as U+FFFD, so different keys would collide.
+  if (hasHalfCharacter(text)) return 'the key contains an unpaired surrogate';
   if (isReserved(text)) {
-    return "the key begins with a zero byte; such keys are the cluster's own";
+    return 'the key begins with a zero byte, which is reserved for internal keys';
   }
   const { length } = utf8BytesOf(text);
   return length <= keyMaxBytes ? undefined : `the key has ${length} bytes`;
@@ -53,10 +53,10 @@ const keyText = (use: 'write' | 'lookup' | 'range') =>
 
 export const keyField = () => keyText('lookup');
 export const writableKeyField = () => keyText('write');
-/** A prefix, or an end of a range; empty stands for all keys. */
+/** A prefix or range bound. An empty string means unbounded. */
 export const rangeField = () => keyText('range');
 
-/** How current the answer must be, and from which server. */
+/** Query parameters that select the read consistency and the server. */
 export const readDemandFields = {
   consistency: z.enum(consistencyNames).default('lease'),
   maxStalenessMs: wholeNumber({ min: 1, max: stalenessMaxMs }).optional(),
@@ -65,26 +65,26 @@ export const readDemandFields = {
 };
 export const revisionField = () => wholeNumber({ min: 1, max: Number.MAX_SAFE_INTEGER });
 
-/** What does not go together. */
+/** Rejects contradictory read options. */
 export function checkReadDemand(demand: ReadDemand, context: z.RefinementCtx): void {
   const { consistency, maxStalenessMs, server } = demand;
   const refuse = (field: string, message: string): void =>
     context.addIssue({ code: 'custom', path: [field], message });
   if (consistency === 'bounded' && maxStalenessMs === undefined) {
-    refuse('consistency', 'which needs a bound: add maxStalenessMs=1000, for example');
+    refuse('consistency', 'which needs a staleness bound, such as maxStalenessMs=1000');
   }
   if (consistency !== 'bounded' && maxStalenessMs !== undefined) {
-    refuse('maxStalenessMs', 'but only consistency=bounded has a bound');
+    refuse('maxStalenessMs', 'but only consistency=bounded accepts it');
   }
   if (server !== undefined && (consistency === 'lease' || consistency === 'quorum')) {
-    const other = 'use consistency=local or bounded for a server of your choice';
-    refuse('server', `but consistency=${consistency} is answered by the leader: ${other}`);
+    const other = 'use consistency=local or bounded to choose a server';
+    refuse('server', `but consistency=${consistency} is served by the leader: ${other}`);
   }
 }
 
 const quotedNumber = /^(?:W\/)?"?(\d{1,15})"?$/;
 
-/** `*`, or the revision that stands in an ETag. */
+/** Parses `*` or the revision in an ETag. */
 const etagField = () =>
   textOf(text => {
     if (text === '*') return '*' as const;
@@ -92,14 +92,13 @@ const etagField = () =>
     return digits === undefined ? undefined : Number(digits);
   }, 'an ETag of this key, such as "17", or *');
 
-/** The name of a lock. */
 export const lockName = z
   .string()
   .min(1)
   .max(lockNameMaxLength)
-  .refine(name => !hasHalfCharacter(name), { error: 'which has half a character in it' });
+  .refine(name => !hasHalfCharacter(name), { error: 'which contains an unpaired surrogate' });
 
-/** The lock under which something is written. */
+/** Headers that fence a write with a lock and its token. */
 const lockFields = {
   'X-Lock': lockName.optional(),
   'X-Fencing-Token': wholeNumber({ min: 0, max: Number.MAX_SAFE_INTEGER }).optional(),
@@ -110,13 +109,13 @@ function checkLock(headers: LockHeaders, context: z.RefinementCtx): void {
   if ((headers['X-Lock'] === undefined) === (headers['X-Fencing-Token'] === undefined)) return;
   const [there, missing] =
     headers['X-Lock'] === undefined ? ['X-Fencing-Token', 'X-Lock'] : ['X-Lock', 'X-Fencing-Token'];
-  const message = `but ${missing} is missing: the lock and its token go together`;
+  const message = `but ${missing} is missing: send both headers or neither`;
   context.addIssue({ code: 'custom', path: [there ?? ''], message });
 }
 
 export const lockHeaders = z.strictObject(lockFields).superRefine(checkLock);
 
-/** Under which conditions a key is written. */
+/** Headers that make a write conditional. */
 export const writeHeaders = z
   .strictObject({
     'If-Match': etagField().optional(),
@@ -126,14 +125,14 @@ export const writeHeaders = z
   .superRefine((headers, context) => {
     const { 'If-Match': match, 'If-None-Match': noneMatch } = headers;
     if (match !== undefined && (noneMatch === '*' || noneMatch === match)) {
-      const message = 'which can never hold together with If-None-Match: send one of them';
+      const message = 'which contradicts If-None-Match: send only one of them';
       context.addIssue({ code: 'custom', path: ['If-Match'], message });
     }
     checkLock(headers, context);
   });
 export type WriteHeaders = z.output<typeof writeHeaders>;
 
-/** What If-Match and If-None-Match demand of the key as it stands. */
+/** Converts If-Match and If-None-Match to transaction conditions. */
 export function preconditionsOf(headers: WriteHeaders, key: ByteString): Condition[] {
   const conditions: Condition[] = [];
   const { 'If-Match': match, 'If-None-Match': noneMatch } = headers;
@@ -151,7 +150,7 @@ export function preconditionsOf(headers: WriteHeaders, key: ByteString): Conditi
 
 export const etagOf = (modRevision: number): string => `"${modRevision}"`;
 
-/** The fencing token that a write carries: it happens only while that token holds the lock. */
+/** Returns the operation that aborts a fenced write unless its token still holds the lock. */
 export function guardOf(headers: LockHeaders): Operation[] {
   const { 'X-Lock': lock, 'X-Fencing-Token': token } = headers;
   return lock === undefined || token === undefined ? [] : [{ op: 'keys.guard', lock, token }];

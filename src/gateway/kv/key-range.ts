@@ -4,7 +4,7 @@ import { endOfStoredKey } from '../../machines/kv/migrated-key.ts';
 import type { KeyBounds } from '../../machines/kv/reserved.ts';
 import { rangeField } from './key-parameters.ts';
 
-/* Which keys are meant: those with a prefix, or those from `start` on and before `end`. */
+/* A key range is either a prefix or the half-open interval from `start` to `end`. */
 
 export const rangeFields = {
   prefix: rangeField().optional(),
@@ -19,7 +19,7 @@ type RangeFields = {
   readonly end?: ByteString | undefined;
 };
 
-/** A prefix and bounds are two answers to one question. */
+/** Rejects empty ranges, and requests with more than one of a key, a prefix and bounds. */
 export function checkRange(
   { key, prefix, start, end }: RangeFields,
   context: z.RefinementCtx,
@@ -37,13 +37,13 @@ export function checkRange(
   if (problem !== undefined) refuse('end', problem);
 }
 
-/** Whoever names a range without a key in it meant another one. */
+/** Returns an error message if the bounds cannot contain any key, which is likely a mistake. */
 export const problemOfBounds = ({ start, end }: RangeFields): string | undefined =>
   start !== undefined && end !== undefined && end !== '' && start >= end
-    ? 'which is not behind "start": there is no key between them'
+    ? 'which is not greater than "start", so the range is empty'
     : undefined;
 
-/** An empty end is none. */
+/** Converts a key, prefix or range to bounds. An empty `end` means no upper bound. */
 export function boundsOf(range: RangeFields): KeyBounds {
   const {
     key,

@@ -32,7 +32,7 @@ import {
 import { problemOfHold } from './lease-fields.ts';
 
 const path = '/v1/kv/*key';
-/** It may have slashes of its own. */
+/** The key may contain slashes. */
 const params = z.strictObject({ key: keyField() });
 const writeParams = z.strictObject({ key: writableKeyField() });
 
@@ -81,7 +81,7 @@ function describeItem(ctx: Exchange, item: Item): void {
 }
 
 const previousField = { prev: flag().default(false) };
-/** What stood there before, if that was asked for. */
+/** Returns the `prev` field if the client requested the previous value. */
 const previousBody = (isWanted: boolean, previous: Item | undefined): object =>
   isWanted ? { prev: previous === undefined ? null : itemBody(previous) } : {};
 
@@ -103,7 +103,7 @@ const putKey = route({
   body: anyBytes,
   isWrite: true,
   ifUnknown:
-    'Read the key: its X-Mod-Revision tells. Or put it again; with If-Match nobody is overwritten.',
+    'Read the key and check X-Mod-Revision, or retry with If-Match to protect newer writes.',
   async answer(ctx, context, request) {
     const { params, query, headers, body } = request;
     const { key } = params;
@@ -116,7 +116,7 @@ const putKey = route({
     ctx.status = item.version === 1 ? 201 : 200;
     ctx.set('ETag', etagOf(item.modRevision));
     ctx.body = {
-      // It came as text, in the path.
+      // The key came from the URL path, so it is valid UTF-8.
       key: textOf(key),
       revision,
       ...versionsBody(item),
@@ -135,7 +135,7 @@ const deleteKey = route({
   query: z.strictObject(previousField),
   headers: writeHeaders,
   isWrite: true,
-  ifUnknown: 'Read the key, or delete it again; with If-Match nothing newer is deleted.',
+  ifUnknown: 'Read the key to check, or retry with If-Match to protect newer writes.',
   async answer(ctx, context, { params: { key }, query, headers, ...sending }) {
     const wantsPrevious = query.prev;
     const operation = { op: 'keys.delete', ...onlyKey(key), wantsPrevious } as const;
@@ -155,31 +155,31 @@ const incrementKey = route({
   }),
   headers: writeHeaders,
   isWrite: true,
-  ifUnknown: 'Read the key before you repeat it, or it counts twice; with If-Match it cannot.',
+  ifUnknown: 'Read the key before retrying, or use If-Match; otherwise it may increment twice.',
   async answer(ctx, context, { params: { key }, query: { by }, headers, ...sending }) {
     const operation = { op: 'keys.add', key, by } as const;
     const { answers, leader } = await write(ctx, context, { key, headers, sending }, operation);
     const { item, revision } = answerTo('keys.add', answers.at(-1));
     ctx.set('ETag', etagOf(item.modRevision));
-    // As text: 64 bits are more than a JSON reader's doubles hold.
+    // The value is a string because a 64-bit integer can lose precision as a JSON number.
     ctx.body = { ...keyBody(key), value: item.value ?? '', revision, leader };
   },
 });
 
-/** One key, and its value. */
+/** Routes to get, put, delete and increment a single key. */
 export const keyRoutes: readonly Route[] = [getKey, putKey, deleteKey, incrementKey];
 
-/** What curl says when it was told nothing means: some text. */
+/** Returns the content type to store. The form type, curl's default, is treated as plain text. */
 function contentTypeOf(ctx: Exchange): string {
   const type = ctx.get('Content-Type');
   if (type === '') return 'application/octet-stream';
   if (type.startsWith('application/x-www-form-urlencoded')) return 'text/plain';
   if (isContentType(type)) return type;
-  const detail = `the content type has ${type.length} characters, and would not be kept whole`;
-  throw new RequestProblem('wrongContentType', detail, 'Send a shorter one, or none.');
+  const detail = `the content type is invalid or too long (${type.length} characters)`;
+  throw new RequestProblem('wrongContentType', detail, 'Shorten or omit the Content-Type header.');
 }
 
-/** Writes if the preconditions hold; the last operation's answer is the last one. */
+/** Runs the operation if the preconditions hold. Its result is the last in the transaction. */
 async function write(
   ctx: Exchange,
   context: GatewayContext,
@@ -206,7 +206,7 @@ type WriteRequest = {
 };
 
 function preconditionProblem(ctx: Exchange, item: Item | undefined): RequestProblem {
-  const hint = 'Read the key again, and repeat the change with its ETag.';
+  const hint = 'Read the key again, and retry with its current ETag.';
   if (item === undefined) {
     return new RequestProblem('preconditionFailed', 'the key does not exist', hint);
   }

@@ -3,43 +3,43 @@ import { hasHalfCharacter } from '../../api/core/fields.ts';
 import { lockNameMaxLength } from '../../machines/contract/input-rules.ts';
 import { ttlMaxMs } from '../../machines/leases/lease-table.ts';
 
-/* Fields of bodies that tell of leases and locks. */
+/* Schemas for lease and lock fields in request bodies. */
 
 export const msPerSecond = 1000;
 
 export const lease = z
-  .number({ error: 'expected the number of a lease' })
-  .int({ error: 'expected the number of a lease' })
+  .number({ error: 'expected a lease ID' })
+  .int({ error: 'expected a lease ID' })
   .min(1);
 export const ttlMs = z
   .number({ error: 'expected milliseconds' })
-  .int({ error: 'expected whole milliseconds' })
+  .int({ error: 'expected an integer number of milliseconds' })
   .min(1, { error: 'expected at least 1 millisecond' })
   .max(ttlMaxMs, { error: `expected at most ${ttlMaxMs} milliseconds` });
 export const lockTtl = z
   .number({ error: 'expected seconds' })
   .min(0.1, { error: 'expected at least 0.1 seconds' })
-  .max(86_400, { error: 'expected at most a day' });
+  .max(86_400, { error: 'expected at most 86400 seconds (one day)' });
 export const token = z
   .number({ error: 'expected the token of the lock' })
   .int({ error: 'expected the token of the lock' })
   .nonnegative();
-/** Two names that are no text would be one. */
+/** Unpaired surrogates are rejected because different names would collide in UTF-8. */
 export const holder = z
   .string({ error: 'expected a name' })
   .min(1)
   .max(lockNameMaxLength)
-  .refine(name => !hasHalfCharacter(name), { error: 'which has half a character in it' });
+  .refine(name => !hasHalfCharacter(name), { error: 'which contains an unpaired surrogate' });
 
 export const msOf = (seconds: number): number => Math.max(1, Math.round(msPerSecond * seconds));
 
-/** It hangs on a lease of its own, of so many seconds, or on one that is there. */
+/** Returns an error message unless exactly one of `ttl` and `lease` is set. */
 export function problemOfHold(hold: {
   readonly ttl?: number | undefined;
   readonly lease?: number | undefined;
 }): string | undefined {
   if ((hold.ttl === undefined) !== (hold.lease === undefined)) return undefined;
   return hold.ttl === undefined
-    ? 'expected seconds, or the number of a "lease"'
-    : 'but both "ttl" and "lease" are given: it hangs on a lease of its own or on another';
+    ? 'expected seconds, or a lease ID in "lease"'
+    : 'but both "ttl" and "lease" are given: use only one of them';
 }

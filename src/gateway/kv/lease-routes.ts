@@ -19,7 +19,7 @@ const limitMax = 1000;
 const leaseNumber = wholeNumber({ min: 1, max: Number.MAX_SAFE_INTEGER });
 const params = z.strictObject({ id: leaseNumber });
 const limit = wholeNumber({ min: 1, max: limitMax }).default(defaultLimit);
-/** Deadlines are the affair of the leader: nobody else can tell what is left. */
+/** Only the leader knows the remaining time of a lease. */
 const byLease = { consistency: 'lease' } as const;
 
 const grant = route({
@@ -27,7 +27,7 @@ const grant = route({
   path: '/v1/leases',
   body: jsonBody(z.strictObject({ ttlMs }), '{"ttlMs":10000}'),
   isWrite: true,
-  ifUnknown: 'Grant another one: a lease that nobody keeps alive ends by itself.',
+  ifUnknown: 'Grant another lease. An unused lease expires on its own.',
   async answer(ctx, context, { body, ...sending }) {
     const done = await operate(ctx, context, { op: 'leases.grant', ttlMs: body.ttlMs }, sending);
     ctx.status = 201;
@@ -41,10 +41,10 @@ const keepAliveMany = route({
   body: jsonBody(
     z.strictObject({ leases: z.array(leaseField).min(1).max(leasesPerOperationMax) }),
     '{"leases":[7]}',
-    // A thousand of the largest numbers are more than a small body.
+    // A thousand large lease IDs exceed the small body limit.
     { isLarge: true },
   ),
-  ifUnknown: 'Keep them alive again: nothing is counted.',
+  ifUnknown: 'The keep-alive is safe to retry.',
   async answer(ctx, { client }, { body: { leases }, deadlineMs }) {
     const { answer, view } = await keepLeasesAlive(client, leases, deadlineMs);
     describeRead(ctx, view);
@@ -67,7 +67,7 @@ const keepAlive = route({
   method: 'post',
   path: '/v1/leases/:id/keepalive',
   params,
-  ifUnknown: 'Keep it alive again: nothing is counted.',
+  ifUnknown: 'The keep-alive is safe to retry.',
   async answer(ctx, { client }, { params: { id: lease }, deadlineMs }) {
     const { answer, view } = await keepLeasesAlive(client, [lease], deadlineMs);
     const keptMs = keptIn(answer).get(lease);
@@ -105,7 +105,7 @@ const show = route({
   path: '/v1/leases/:id',
   params,
   query: z.strictObject({
-    cursor: textOf(attachedCursorOf, 'the cursor of the page before, as it is').default(firstPage),
+    cursor: textOf(attachedCursorOf, 'the cursor returned with the previous page').default(firstPage),
     limit,
   }),
   async answer(ctx, { client }, { params: { id: lease }, query, deadlineMs }) {
@@ -133,7 +133,7 @@ const revoke = route({
   path: '/v1/leases/:id',
   params,
   isWrite: true,
-  ifUnknown: 'Revoke it again: "revoked": false says that it is over.',
+  ifUnknown: 'Retry the request. "revoked": false means that the lease has already ended.',
   async answer(ctx, context, { params: { id: lease }, ...sending }) {
     const operation = { op: 'leases.revoke', leases: [lease] } as const;
     const { answer, leader } = await operate(ctx, context, operation, sending);
@@ -141,5 +141,5 @@ const revoke = route({
   },
 });
 
-/** What keys and locks hang on: it ends unless it is kept alive, and they go with it. */
+/** Routes for leases. When a lease expires, the keys and locks attached to it are deleted. */
 export const leaseRoutes: readonly Route[] = [grant, keepAliveMany, keepAlive, list, show, revoke];

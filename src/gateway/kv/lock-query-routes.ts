@@ -63,7 +63,7 @@ const show = route({
   },
 });
 
-/** Who holds it now, and whenever that changes: to observe an election. */
+/** Streams the current holder and every change of holder, for example to observe an election. */
 const watch = route({
   method: 'get',
   path: '/v1/locks/:name/watch',
@@ -73,7 +73,7 @@ const watch = route({
   }),
   async answer(ctx, context, { params: { name: lock }, headers, deadlineMs }) {
     context.streams.admit(ctx);
-    // What happens between the two questions is told twice rather than never.
+    // Read the revision first, so a change between the two reads is sent twice rather than lost.
     const newest = await context.watches.newestRevision('keys', deadlineMs);
     const asked = { lock, limit: 1 };
     const { answer } = await context.client.query('keys.lock', asked, byLease, deadlineMs);
@@ -97,5 +97,5 @@ const watch = route({
   },
 });
 
-/** Who holds which lock, and who waits for it. */
+/** Routes to list, inspect and watch locks. */
 export const lockQueryRoutes: readonly Route[] = [list, show, watch];

@@ -21,7 +21,7 @@ const acquireShape = z
     lease: lease.optional(),
     waitMs: z
       .number({ error: 'expected milliseconds' })
-      .int({ error: 'expected whole milliseconds' })
+      .int({ error: 'expected an integer number of milliseconds' })
       .min(0, { error: 'expected at least 0 milliseconds' })
       .max(waitMaxMs, { error: `expected at most ${waitMaxMs} milliseconds` })
       .default(0),
@@ -31,19 +31,19 @@ const acquireShape = z
     if (message !== undefined) context.addIssue({ code: 'custom', path: ['ttl'], message });
   });
 
-/** Takes the lock; or a place in the line before it, until it is given or the time is over. */
+/** Acquires the lock, waiting in its queue for up to `waitMs`. */
 const acquire = route({
   method: 'post',
   path: '/v1/locks/:name/acquire',
   params,
   body: jsonBody(acquireShape, '{"holder":"me","ttl":10}'),
   isWrite: true,
-  ifUnknown: 'Acquire it again as the same holder: who holds it already gets its token.',
+  ifUnknown: 'Retry as the same holder. If it already holds the lock, its token is returned.',
   async answer(ctx, context, { params: { name: lock }, body, ...sending }) {
     const { holder, ttl, lease, waitMs } = body;
     const hold = { ttlMs: ttl === undefined ? undefined : msOf(ttl), lease, waits: waitMs > 0 };
     const operation = { op: 'keys.acquire', lock, holder, ...hold } as const;
-    // Whoever hangs up does not get it.
+    // A client that disconnects leaves the wait queue.
     const gone = goneWith(ctx, waitMs);
     const untilMs = Date.now() + waitMs;
     for (let sendingNow = sending; ; sendingNow = { ...sending, idempotency: undefined }) {
@@ -59,7 +59,7 @@ const acquire = route({
         ctx.body = { lock, token, ttl_ms: ttlMs, lease: ended.lease, revision, leader };
         return;
       }
-      // Whoever names its request itself is to have one place at most.
+      // A request with an idempotency key joins the wait queue at most once.
       if (ended.type === 'late' || sending.idempotency !== undefined) {
         throw notGiven(ended.type, waitMs, sending);
       }
@@ -78,10 +78,10 @@ function notGiven(
 ): RequestProblem {
   const detail =
     ended === 'late'
-      ? `the lock has not become free for you within ${waitMs} ms`
-      : 'your place in the line is gone: its lease has ended, or it was given up before';
-  const key = idempotency === undefined ? '' : ' under another Idempotency-Key';
-  const hint = `Acquire it again${key}: it begins at the end of the line.`;
+      ? `the lock was not acquired within ${waitMs} ms`
+      : 'the request is no longer in the wait queue: its lease ended or the wait was cancelled';
+  const key = idempotency === undefined ? '' : ' with another Idempotency-Key';
+  const hint = `Acquire the lock again${key}. The request will join the end of the wait queue.`;
   return new RequestProblem('lockHeld', detail, hint);
 }
 
@@ -91,7 +91,7 @@ const renew = route({
   params,
   body: jsonBody(z.strictObject({ token, ttl: lockTtl }), '{"token":9,"ttl":10}'),
   isWrite: true,
-  ifUnknown: 'Renew it again: nothing is counted.',
+  ifUnknown: 'The renewal is safe to retry.',
   async answer(ctx, context, { params: { name: lock }, body, ...sending }) {
     const renewal = { lock, token: body.token, ttlMs: msOf(body.ttl) };
     if (sending.idempotency === undefined && (await keepAlive(ctx, context, renewal, sending)))
@@ -109,7 +109,10 @@ const renew = route({
 
 type Renewal = { readonly lock: string; readonly token: number; readonly ttlMs: number };
 
-/** Without the log, where nothing but the deadline changes, which is the leader's own affair. */
+/**
+ * Tries to renew the lock with a lease keep-alive, avoiding a log write. Returns false if the token
+ * or the TTL differs.
+ */
 async function keepAlive(
   ctx: Exchange,
   { client }: GatewayContext,
@@ -135,7 +138,7 @@ const release = route({
   params,
   body: jsonBody(z.strictObject({ token }), '{"token":9}'),
   isWrite: true,
-  ifUnknown: 'Release it again: 409 staleToken says that it is done.',
+  ifUnknown: 'Retry the request. 409 staleToken means that the lock is already released.',
   async answer(ctx, context, { params: { name: lock }, body, ...sending }) {
     const operation = { op: 'keys.release', lock, token: body.token } as const;
     const { answer, leader } = await operate(ctx, context, operation, sending);
@@ -143,5 +146,5 @@ const release = route({
   },
 });
 
-/** Locks with a time to live. Their tokens only grow, and a write that carries one is fenced. */
+/** Routes to acquire, renew and release locks. Fencing tokens increase with each acquisition. */
 export const lockRoutes: readonly Route[] = [acquire, renew, release];

@@ -20,7 +20,7 @@ import { boundsOf, checkRange, rangeFields } from './key-range.ts';
 const defaultLimit = 100;
 const limitMax = 10_000;
 
-/** Names of the API for what keys are sorted by. */
+/** Maps values of the `sort` parameter to the query's sort fields. */
 const sortFields = {
   key: 'key',
   version: 'version',
@@ -44,7 +44,7 @@ const listShape = z
     max_mod_revision: revisionField().optional(),
     min_create_revision: revisionField().optional(),
     max_create_revision: revisionField().optional(),
-    cursor: textOf(cursorOf, 'the cursor of the page before, as it is').optional(),
+    cursor: textOf(cursorOf, 'the cursor returned with the previous page').optional(),
   })
   .superRefine(checkReadDemand)
   .superRefine(checkRange)
@@ -53,13 +53,13 @@ const listShape = z
     const refuse = (field: string, message: string): void =>
       context.addIssue({ code: 'custom', path: [field], message });
     if (typeof cursor !== 'object') return;
-    if (revision !== undefined) refuse('revision', 'but the cursor names one already');
+    if (revision !== undefined) refuse('revision', 'but the cursor already specifies one');
     if (sort !== 'key' || order !== 'ascend') {
-      refuse('cursor', 'but only pages in ascending order of the keys have one');
+      refuse('cursor', 'but cursors require sort=key and order=ascend');
     }
     const range = boundsOf(query);
     if (cursor.start < range.start || (range.end !== '' && cursor.start >= range.end)) {
-      refuse('cursor', 'which belongs to another range: repeat prefix, start, end of its page');
+      refuse('cursor', 'which belongs to another range: use the same prefix, start and end');
     }
   });
 type ListQuery = z.output<typeof listShape>;
@@ -82,7 +82,7 @@ function queryOf(query: ListQuery): KeyRangeQuery {
   });
 }
 
-/** Later pages show the keys as they were when the first one was read. */
+/** Lists keys. All pages are read at the revision of the first page. */
 const listKeys = route({
   method: 'get',
   path: '/v1/kv',
@@ -94,7 +94,7 @@ const listKeys = route({
     const { items, next, isMore, revision, oldest } = page.answer;
     describeRead(ctx, page.view);
     ctx.set('X-Raft-Revision', String(revision));
-    // A page counts what is left of the range; all of it is known where it begins.
+    // The query counts keys from the cursor onward, so only the first page has the total.
     const isFirst = typeof query.cursor !== 'object';
     ctx.body = {
       keys: items.map(itemBody),
@@ -116,13 +116,13 @@ const deleteRange = route({
     .superRefine(({ prefix, start, end }, context) => {
       const refuse = (field: string, message: string): void =>
         context.addIssue({ code: 'custom', path: [field], message });
-      const meant = 'for all keys from "start" on, say end= as well';
-      if (prefix === '') refuse('prefix', 'expected some; start=&end= means all keys');
+      const meant = 'use end= to delete all keys from "start" onward';
+      if (prefix === '') refuse('prefix', 'expected a prefix; use start=&end= to delete all keys');
       else if (prefix === undefined && start === undefined && end === undefined) {
-        refuse('prefix', 'expected one, or "start" and "end": nobody deletes all keys by accident');
+        refuse('prefix', 'expected a prefix, or "start" and "end", to select the keys to delete');
       } else if (prefix === undefined && start === undefined) {
-        refuse('start', 'expected where the range begins; start= means the first key');
-      } else if (prefix === undefined && end === undefined) refuse('end', `expected one; ${meant}`);
+        refuse('start', 'expected a start key; use start= to delete from the first key');
+      } else if (prefix === undefined && end === undefined) refuse('end', `expected an end key; ${meant}`);
     }),
   headers: lockHeaders,
   isWrite: true,
@@ -148,7 +148,7 @@ const compact = route({
   path: '/v1/kv/compact',
   body: jsonBody(z.strictObject({ revision }), '{"revision":17}'),
   isWrite: true,
-  ifUnknown: 'Compact it again: what is forgotten stays forgotten.',
+  ifUnknown: 'Compaction is safe to retry.',
   async answer(ctx, context, { body, ...sending }) {
     const done = await operate(ctx, context, { op: 'keys.compact', ...body }, sending);
     const { revision, oldest } = done.answer;
@@ -156,5 +156,5 @@ const compact = route({
   },
 });
 
-/** Many keys at once, and how much of their past is kept. */
+/** Routes to list and delete key ranges and to compact history. */
 export const keyRangeRoutes: readonly Route[] = [listKeys, deleteRange, compact];

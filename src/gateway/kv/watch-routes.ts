@@ -23,11 +23,11 @@ const watchShape = z
   .superRefine(({ after, from }, context) => {
     if (after === undefined || from === undefined) return;
     const message =
-      'but "after" is given, too: "from" is the first revision, "after" the last seen';
+      'but "after" is given, too: use either "from" (inclusive) or "after" (exclusive)';
     context.addIssue({ code: 'custom', path: ['from'], message });
   });
 
-/** Changes of keys as server-sent events; the id of an event is its revision. */
+/** Streams key changes as server-sent events. Event IDs are revisions. */
 export const watchRoutes: readonly Route[] = [
   route({
     method: 'get',
@@ -37,7 +37,7 @@ export const watchRoutes: readonly Route[] = [
     async answer(ctx, context, { query, headers, deadlineMs }) {
       const { from, filter, prev: withPrevious } = query;
       const named = query.after ?? (from === undefined ? undefined : Math.max(0, from - 1));
-      // A browser that comes back repeats the address: what it has seen counts more.
+      // EventSource reconnects with the original URL, so Last-Event-ID takes precedence.
       const seen = headers['Last-Event-ID'] ?? named;
       const wants = { puts: filter !== 'delete', deletes: filter !== 'put', withPrevious };
       const subject = {

@@ -26,7 +26,7 @@ export const deploymentBody = (
   instances: readonly Instance[],
 ) => ({
   name,
-  // Those that stay together have the same instances.
+  // Services in the same unit share their instances.
   services: plan.units.flatMap(({ unit: { name: unit, replicas, services } }) =>
     services.map(service => ({
       ...{ name: service, replicas },
@@ -38,7 +38,7 @@ export const deploymentBody = (
   changed_at: dateOf(changedAtMs),
 });
 
-/** The ports under which people reach its services, and the nodes that listen there now. */
+/** Lists a deployment's published ports and the nodes currently listening on each. */
 export const publishedBody = ({ plan }: Deployment, nodes: readonly ServiceNode[]) =>
   plan.units
     .flatMap(({ unit }) => unit.publishes)
@@ -46,7 +46,7 @@ export const publishedBody = ({ plan }: Deployment, nodes: readonly ServiceNode[
       const listening = nodes.filter(
         ({ isLost, standing }) => !isLost && standing?.listensOn.includes(port),
       );
-      const message = listening.length > 0 ? '' : 'no node can listen there: is the port in use?';
+      const message = listening.length > 0 ? '' : 'no node is listening on this port; it may be in use';
       return {
         ...{ host, port, service, target },
         nodes: listening.map(({ name }) => name),
@@ -54,9 +54,9 @@ export const publishedBody = ({ plan }: Deployment, nodes: readonly ServiceNode[
       };
     });
 
-/** What is to end, and why nothing comes after it. */
+/** Describes an instance that the plan stops without replacing it. */
 export const endBody = ({ id, unit, node }: Instance) => ({
-  ...{ service: unit, instance: id, node: node ?? null, why: 'it is wanted no more' },
+  ...{ service: unit, instance: id, node: node ?? null, why: 'the deployment no longer needs it' },
 });
 
 export const nodeBody = (
@@ -65,7 +65,7 @@ export const nodeBody = (
   { fenceMs }: Pick<Policy, 'fenceMs'>,
 ) => ({
   name,
-  /** Whether it takes new instances. */
+  /** Whether the node accepts new instances. */
   state: stateOf({ standing, ...node }),
   level: standing?.level ?? null,
   cpu: (standing?.cpuMille ?? 0) / 1000,
@@ -77,7 +77,7 @@ export const nodeBody = (
     ]),
   ),
   labels: Object.fromEntries((standing?.labels ?? []).map(({ label, value }) => [label, value])),
-  /** It may run services until then, should nothing more be heard of it. */
+  /** The node must stop its services at this time unless its lease is renewed. */
   lease_until: node.isLost ? null : dateOf(node.heardAtMs + fenceMs),
   instances: instances.filter(one => one.node === name).map(({ id }) => id),
 });

@@ -1,7 +1,7 @@
 import { nameUpTo, wholeFrom } from '../../api/jobs/job-fields.ts';
 import { nameMaxBytes, replicasMax } from '../../machines/services/unit.ts';
 
-/* What people say of deployments that are there. */
+/* Schemas for the fields that refer to an existing deployment. */
 
 export const deploymentName = nameUpTo(nameMaxBytes);
 export const serviceName = nameUpTo(nameMaxBytes);

@@ -17,8 +17,8 @@ const onePath = `${path}/:name`;
 const params = z.strictObject({ name: deploymentName });
 const demandShape = z.strictObject(readDemandFields).superRefine(checkReadDemand);
 const decisionsShown = 20;
-const ifUnknown = 'GET /v1/deployments/{name} shows it; sent again, it changes nothing more.';
-const ifRepeated = 'GET /v1/deployments/{name} shows what runs.';
+const ifUnknown = 'Check GET /v1/deployments/{name}. The request is safe to retry.';
+const ifRepeated = 'Check GET /v1/deployments/{name} before retrying.';
 
 const deploy = route({
   method: 'post',
@@ -171,10 +171,10 @@ const deploymentNotFound = (name: string): RequestProblem =>
   new RequestProblem(
     'deploymentNotFound',
     `there is no deployment ${JSON.stringify(name)}`,
-    'GET /v1/deployments lists them.',
+    'List the deployments with GET /v1/deployments.',
   );
 
-/** What runs on the servers, and how it is changed. */
+/** Routes to create, inspect, change and remove deployments. */
 export const deploymentRoutes: readonly Route[] = [
   ...[deploy, list, show, scale, remove],
   ...[restart, rollBack, migrate],

@@ -2,10 +2,10 @@ import { sourceMaxBytes } from '../../machines/services/state.ts';
 
 const endLine = /(?:^|\n)\.\.\.\r?\n/;
 const endLineMaxBytes = 6;
-/** Whoever sends single bytes must not take a hundred times as much room. */
+/** Chunks are merged above this count, to bound the memory overhead of many tiny buffers. */
 const piecesMax = 1000;
 
-/** A document that comes in pieces, up to the line `...` that ends one in YAML. */
+/** Buffers a YAML document up to its end marker, a line containing `...`. */
 export class PiecedText {
   #pieces: Buffer[] = [];
   #end = '';
@@ -18,7 +18,7 @@ export class PiecedText {
     if (this.#pieces.length > piecesMax) this.#pieces = [Buffer.concat(this.#pieces)];
   }
 
-  /** Without what comes behind its end. */
+  /** The document, without the end marker and anything after it. */
   get text(): Buffer {
     const text = Buffer.concat(this.#pieces);
     const end = this.hasEnded ? endLine.exec(text.toString('latin1')) : null;

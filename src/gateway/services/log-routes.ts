@@ -7,7 +7,7 @@ import { pingMs, streamHeaders } from '../http/sse.ts';
 import { deploymentName, instanceName, serviceName } from './deployment-fields.ts';
 import { toLogEvents } from './log-events.ts';
 
-/** What services have written, wherever they run. */
+/** The route that reads service logs from all nodes. */
 export const serviceLogRoutes: readonly Route[] = [
   route({
     method: 'get',
@@ -31,10 +31,10 @@ export const serviceLogRoutes: readonly Route[] = [
       const missing = silent.join(', ');
       if (count === 0) {
         text.destroy();
-        const why = missing === '' ? '' : `, but ${missing} cannot be asked`;
+        const why = missing === '' ? '' : ` (could not reach ${missing})`;
         throw new RequestProblem(
           'deploymentNotFound',
-          `nothing is known that ${JSON.stringify(name)} has written${why}`,
+          `no logs found for deployment ${JSON.stringify(name)}${why}`,
           'GET /v1/deployments/{name} shows its services and instances.',
         );
       }
@@ -43,7 +43,7 @@ export const serviceLogRoutes: readonly Route[] = [
       ctx.type = wantsEvents ? 'text/event-stream' : 'text/plain; charset=utf-8';
       ctx.set(streamHeaders);
       ctx.body = wantsEvents ? toLogEvents(text) : text;
-      // Whoever follows sees at once that it works, also while nothing is written.
+      // Flush so that a client following the log gets a response even if the service is silent.
       ctx.flushHeaders();
     },
   }),

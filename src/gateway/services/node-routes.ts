@@ -31,7 +31,7 @@ const marking = (Object.keys(states) as (keyof typeof states)[]).map(word =>
     path: `/v1/nodes/:node/${word}`,
     params: z.strictObject({ node: serviceName }),
     isWrite: true,
-    ifUnknown: 'GET /v1/nodes shows it; sent again, it changes nothing more.',
+    ifUnknown: 'Check GET /v1/nodes. The request is safe to retry.',
     async answer(ctx, context, { params: { node }, ...sending }) {
       const operation = { op: 'services.mark', node, as: states[word], by: ctx.ip } as const;
       const { leader } = await operate(ctx, context, operation, sending);
@@ -48,7 +48,7 @@ const chosen = z
   })
   .superRefine(checkReadDemand);
 
-/** Answers with what was decided, of one deployment or of all. */
+/** Responds with the placement decisions for one deployment or for all of them. */
 async function answerDecisions(
   ctx: Exchange,
   { client }: GatewayContext,
@@ -78,5 +78,5 @@ const placementsOf = route({
     answerDecisions(ctx, context, name, asked),
 });
 
-/** Servers as places for services, and why each went where it is. */
+/** Routes to list, cordon and drain nodes and to inspect placement decisions. */
 export const nodeRoutes: readonly Route[] = [list, ...marking, placements, placementsOf];

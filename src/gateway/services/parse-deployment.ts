@@ -14,7 +14,7 @@ import { readBody } from '../http/request/read-body.ts';
 const yamlType = /^(?:application|text)\/(?:x-)?yaml$/;
 const curlFlags = "-H 'content-type: application/yaml' --data-binary @app.yaml";
 
-/** A compose file, as YAML or JSON. */
+/** Reads a Compose file in YAML or JSON. */
 export const composeBody: BodyRule<Uint8Array> = {
   shape: undefined,
   async read(ctx, bodyMaxBytes) {
@@ -25,30 +25,30 @@ export const composeBody: BodyRule<Uint8Array> = {
 };
 
 export type DeploymentSender = {
-  /** Where it is sent: its own ports are not for services. */
+  /** The target cluster. Services may not publish its servers' ports. */
   readonly client: Pick<ClusterClient, 'servers'>;
-  /** What the servers allow; undefined: only they know. */
+  /** The restrictions on workloads. If undefined, only the servers enforce them. */
   readonly workloads: Pick<Workloads, 'allow' | 'gatewayPort'> | undefined;
-  /** Of a document that does not name itself; undefined: it has to. */
+  /** Names a document that has no `name`. Returning undefined makes the name required. */
   readonly nameOf: (units: readonly Unit[]) => string | undefined;
-  /** Who has sent it. */
+  /** The sender's identity, which is recorded with the deployment. */
   readonly by: string;
 };
 type WrittenDeployment = {
   readonly wanted: QueryFields<'services.plan'>;
-  /** What of the document has no effect. */
+  /** Warnings about ignored parts of the document. */
   readonly warnings: readonly string[];
 };
 
 const codes = { unreadable: 'badJson', tooLarge: 'tooLarge', wrong: 'wrongShape' } as const;
 
-/** What somebody wants to run, as the machine is told. Throws a RequestProblem. */
+/** Parses a Compose file into the input of `services.deploy`. Throws a RequestProblem. */
 export function writtenDeployment(
   text: Uint8Array,
   { client, workloads, nameOf, by }: DeploymentSender,
 ): WrittenDeployment {
   const { allow, gatewayPort = 0 } = workloads ?? {};
-  // Where all are on one machine, each has one of them.
+  // Servers on the same machine listen on consecutive ports, starting at `gatewayPort`.
   const takenPorts = new Set(
     client.servers.flatMap(({ port }, place) => [port, gatewayPort + place]),
   );

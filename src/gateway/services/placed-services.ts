@@ -8,14 +8,14 @@ type Placed = Extract<Answer, { readonly op: 'services.deploy' }>['placed'];
 export type PlacedService = {
   readonly service: string;
   readonly instance: string;
-  /** Null: it waits, and the message says why. */
+  /** Null if the instance is not placed yet; `message` gives the reason. */
   readonly node: string | null;
-  /** The load of the node, as the decision knew it. */
+  /** The node's load level at the time of placement. */
   readonly level: number;
   readonly message: string;
 };
 
-/** Where each service has gone; those that stay together are one instance. */
+/** Lists the placement of each service. Services in the same unit share an instance. */
 export const placedServices = (units: readonly Unit[], placed: Placed): readonly PlacedService[] =>
   units.flatMap(({ name, services }) =>
     services.flatMap(service =>
@@ -27,11 +27,11 @@ export const placedServices = (units: readonly Unit[], placed: Placed): readonly
     ),
   );
 
-/** Where it has gone, in words. */
+/** Formats the assigned node, or the reason the instance is still waiting. */
 export const whereText = ({ node, level, message }: PlacedService): string =>
   node === null ? `waits: ${message.replaceAll('\n', ' ')}` : `${node} (load ${level})`;
 
-/** Has a majority say how loaded it is, where the configuration wants that before each decision. */
+/** Collects fresh load reports from a majority of servers if the placement mode is `ballot`. */
 export async function holdBallot(
   client: ClusterClient,
   workloads: Pick<Workloads, 'placement'> | undefined,

@@ -49,7 +49,7 @@ const change = route({
     '{"graceMs":20000,"weights":{"same":50}}',
   ),
   isWrite: true,
-  ifUnknown: 'GET /v1/placement shows it; sent again, it changes nothing more.',
+  ifUnknown: 'Check GET /v1/placement. The request is safe to retry.',
   async answer(ctx, context, { body: { weights, balancing, ...spans }, ...sending }) {
     const change = {
       ...{ ...noPolicyChange, ...spans },
@@ -62,5 +62,5 @@ const change = route({
   },
 });
 
-/** What counts when services are placed, when they move, and when a node is given up. */
+/** Routes for the placement policy: scoring weights, rebalancing and node failure timeouts. */
 export const placementRoutes: readonly Route[] = [show, change];

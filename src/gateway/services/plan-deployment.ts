@@ -3,7 +3,7 @@ import type { ClusterClient } from '../../client/cluster-client.ts';
 import { ClusterError } from '../../common/errors/cluster-error.ts';
 import type { QueryAnswer, QueryFields } from '../../machines/runtime/registry.ts';
 
-/** What would happen if somebody wanted that now. Rejects with the problem that he would get. */
+/** Performs a dry run of a deployment. Rejects with the error that deploying would cause. */
 export async function planDeployment(
   client: ClusterClient,
   wanted: QueryFields<'services.plan'>,

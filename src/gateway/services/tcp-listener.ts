@@ -6,36 +6,36 @@ import { PiecedText } from './document-buffer.ts';
 
 export type DeploymentDoorOptions = {
   readonly host: string;
-  /** The first one that is tried; other servers of the machine may have it. */
+  /** The first port to try. If it is in use, the following ports are tried. */
   readonly port: number;
-  /** Every document begins with a line `token …`; undefined: only this machine reaches us. */
+  /** If set, each document must start with the line `token …`. Unset only on loopback. */
   readonly token: string | undefined;
-  /** Whether nothing is missing at the end, as far as can be seen. */
+  /** Returns whether the document appears to be complete. */
   readonly isWhole: (text: Uint8Array) => boolean;
-  /** What becomes of the document, in lines for people; never rejects. */
+  /** Deploys the document and returns human-readable response lines. Must not reject. */
   readonly answer: (text: Uint8Array, sender: DocumentSender) => Promise<readonly string[]>;
-  /** A document and its answer take no longer; for tests. */
+  /** Overrides the time allowed for receiving a document, for tests. */
   readonly arrivesWithinMs?: number;
 };
 
 export type DocumentSender = {
   readonly by: string;
-  /** Nobody has said that this is all: more did not come for a while. */
+  /** True if the end of the document was inferred from the client going idle. */
   readonly isSilent: boolean;
 };
 
 const portsTried = 100;
 const connectionsMax = 100;
 const arrivesWithinMs = 10_000;
-/** Most beginnings of a file could be all of it: so whoever is slow is given time. */
+/** A truncated YAML file is often valid, so wait this long before assuming that it is complete. */
 const silenceMs = 1000;
-/** Whoever does not read the answer by then never will. */
+/** How long the client has to read the response before it is disconnected. */
 const lingerMs = 2000;
 const lineMaxBytes = 1000;
 
 type Received = Pick<DocumentSender, 'isSilent'> & { readonly text: Uint8Array };
 
-/** Takes deployments over plain TCP: `nc 127.0.0.1 9093 < app.yaml`. */
+/** Accepts deployments over plain TCP: `nc 127.0.0.1 9093 < app.yaml`. */
 export class DeploymentDoor {
   readonly #options: DeploymentDoorOptions;
   readonly #server: Server;
@@ -44,12 +44,12 @@ export class DeploymentDoor {
 
   private constructor(options: DeploymentDoorOptions) {
     this.#options = options;
-    // Most clients end their half of the connection, and wait.
+    // Most clients half-close the connection and then wait for the response.
     this.#server = createServer({ allowHalfOpen: true }, socket => this.#take(socket));
     this.#server.maxConnections = 2 * connectionsMax;
   }
 
-  /** Rejects when no port can be had. */
+  /** Listens on the first free port. Rejects if there is none. */
   static async open(options: DeploymentDoorOptions): Promise<DeploymentDoor> {
     const door = new DeploymentDoor(options);
     const lastPort = options.port + portsTried - 1;
@@ -81,7 +81,7 @@ export class DeploymentDoor {
   #take(socket: Socket): void {
     this.#sockets.add(socket);
     socket.on('close', () => this.#sockets.delete(socket));
-    // Whoever hangs up wants no answer.
+    // A disconnected client needs no response.
     socket.on('error', () => socket.destroy());
     this.#serve(socket)
       .then(lines => end(socket, lines))
@@ -93,13 +93,13 @@ export class DeploymentDoor {
     const received = await this.#receive(socket);
     if (typeof received === 'string') return [`rejected: ${received}`];
     const document = this.#admitted(received.text);
-    if (document === undefined) return ['rejected: it has to begin with a line "token …"'];
+    if (document === undefined) return ['rejected: the first line must be "token …" with a valid token'];
     await this.#ownTurn();
     const { isSilent } = received;
     return this.#options.answer(document, { by: socket.remoteAddress ?? 'somebody', isSilent });
   }
 
-  /** Without the line that lets it in; undefined: that is missing, or wrong. */
+  /** Verifies and strips the token line. Returns undefined if the token is missing or wrong. */
   #admitted(text: Uint8Array): Uint8Array | undefined {
     const { token } = this.#options;
     if (token === undefined) return text;
@@ -108,13 +108,13 @@ export class DeploymentDoor {
     return isRight ? text.subarray(Buffer.byteLength(line) + 1) : undefined;
   }
 
-  /** To read a long document takes a while: others go on between two of them. */
+  /** Lets one document be parsed per event-loop iteration, because parsing a large one is slow. */
   #ownTurn(): Promise<unknown> {
     this.#turn = this.#turn.then(() => nextTurn());
     return this.#turn;
   }
 
-  /** The document, or why there is none. */
+  /** Resolves to the document, or to the reason for rejecting it. */
   #receive(socket: Socket): Promise<Received | string> {
     const { arrivesWithinMs: withinMs = arrivesWithinMs, isWhole } = this.#options;
     const received = new PiecedText();
@@ -142,18 +142,18 @@ export class DeploymentDoor {
       };
       const patience = setTimeout(
         () =>
-          finish(`no end came within ${withinMs / 1000} s; close your half, or send a line ...`),
+          finish(`timed out after ${withinMs / 1000} s; end the document with EOF or a "..." line`),
         withinMs,
       );
       socket.on('data', onData);
       socket.once('end', () => finish({ text: received.text, isSilent: false }));
-      socket.once('close', () => finish('nobody waits for it'));
+      socket.once('close', () => finish('the client disconnected'));
     });
   }
 }
 
 function end(socket: Socket, lines: readonly string[]): void {
-  // What still comes is not kept: a connection that ends on it would lose the answer.
+  // Discard further input. Closing with unread data resets the connection and loses the response.
   socket.resume();
   socket.end(`${lines.join('\n')}\n`);
   const timer = setTimeout(() => socket.destroy(), lingerMs);

@@ -17,14 +17,14 @@ import type { ComparisonBody, OperationBody, TransactionBody } from './schema.ts
 
 type BranchName = 'then' | 'else';
 
-/** The transaction that somebody has written; what is posted in it keeps its very bytes. */
+/** Converts a validated request body to a transaction. Embedded user JSON keeps its exact bytes. */
 export const transactionOf = (body: TransactionBody, bytes: Uint8Array): Transaction => ({
   compare: body.compare.map(conditionOf),
   success: operationsOf(body, 'then', bytes),
   failure: operationsOf(body, 'else', bytes),
 });
 
-/** JSON of people stands in them. */
+/** Operations that embed user JSON. */
 type Writing = Extract<OperationBody, { op: 'put_all' | 'add_jobs' | 'complete_job' }>;
 const isWriting = (body: OperationBody): body is Writing =>
   body.op === 'put_all' || body.op === 'add_jobs' || body.op === 'complete_job';
@@ -62,7 +62,7 @@ function writtenOperationOf(body: Writing, text: Uint8Array, at: string): Operat
   }
 }
 
-/** It was read from these bytes, so it is there. */
+/** The validated body was parsed from these bytes, so the member exists. */
 const memberOf = (bytes: Uint8Array, name: string): Uint8Array =>
   jsonMember(bytes, name) ?? Buffer.from('[]');
 
@@ -80,9 +80,9 @@ type KeyFields = {
   readonly end?: string | undefined;
 };
 
-const endHint = 'An empty end means no end.';
+const endHint = 'An empty "end" means no upper bound.';
 
-/** A single key, or all in a range. */
+/** Returns the bounds of a single key, a prefix or a range. */
 function placeOf({ key, prefix, start, end }: KeyFields): KeyBounds {
   const given = [key, prefix, start].filter(one => one !== undefined);
   if (given.length !== 1 || (start === undefined) !== (end === undefined)) {
@@ -103,7 +103,7 @@ function placeOf({ key, prefix, start, end }: KeyFields): KeyBounds {
 const boundOf = (text: string | undefined): ByteString | undefined =>
   text === undefined || text === '' ? (text as ByteString | undefined) : parseStoredKey(text);
 
-/** Of the shape: exactly one thing is compared. */
+/** The schema guarantees that each comparison tests exactly one field. */
 function conditionOf(body: ComparisonBody): Condition {
   const { lock = '', job, token, is = '=' } = body;
   if (token !== undefined) {
@@ -138,7 +138,7 @@ function bytesGiven(body: {
   const { value, value_base64: base64 } = body;
   if ((value === undefined) === (base64 === undefined)) {
     const detail = 'expected either "value" or "value_base64"';
-    throw new RequestProblem('wrongShape', detail, 'Bytes that are no text go in base64.');
+    throw new RequestProblem('wrongShape', detail, 'Use "value_base64" for binary data.');
   }
   return value === undefined
     ? byteStringOf(Buffer.from(base64 ?? '', 'base64'))

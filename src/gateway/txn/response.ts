@@ -5,7 +5,7 @@ import type { Item } from '../../machines/kv/item.ts';
 import type { Answer } from '../../machines/runtime/registry.ts';
 import type { OperationBody } from './schema.ts';
 
-/** What became of an operation, in the words in which it was asked for. */
+/** Converts an operation's result to its response body, using the HTTP API's names. */
 export function answerBody(asked: OperationBody, answer: Answer | undefined): object {
   return { op: asked.op, ...outcomeOf(asked, answer) };
 }

@@ -11,7 +11,7 @@ import { transactionShape } from './schema.ts';
 const example =
   '{"compare":[{"key":"owner","exists":false}],"then":[{"op":"put","key":"owner","value":"me"}]}';
 
-/** All of `then`, or all of `else`, or nothing: over keys, leases, locks and put_all entries. */
+/** The transaction route. It atomically runs `then` if all comparisons hold, otherwise `else`. */
 export const transactionRoutes: readonly Route[] = [
   route({
     method: 'post',
@@ -19,13 +19,12 @@ export const transactionRoutes: readonly Route[] = [
     body: jsonBody(transactionShape, example, { isLarge: true }),
     isWrite: true,
     ifUnknown:
-      'Read what it would have changed before you repeat it; one that compares the mod_revision ' +
-      'of a key that it writes can be repeated as it is.',
+      'Read the affected data before retrying. A transaction is safe to retry if it ' + 'compares the mod_revision of a key that it writes.',
     async answer(ctx, context, { body, bytes, ...sending }) {
       const transaction = transactionOf(body, bytes);
       const { compare, success, failure } = transaction;
       if (compare.length + success.length + failure.length > operationsMax) {
-        const detail = `more than ${operationsMax} comparisons and operations`;
+        const detail = `the transaction has more than ${operationsMax} comparisons and operations`;
         throw new RequestProblem('wrongShape', detail, 'Split it into smaller transactions.');
       }
       const { result, leader, index } = await send(ctx, context, transaction, sending);

@@ -17,20 +17,20 @@ import {
   ttlMs,
 } from '../kv/lease-fields.ts';
 
-/* What a transaction may say, as people write it. */
+/* The request schema for `POST /v1/txn`. */
 
 const itemsMax = 10_000;
 const key = z.string({ error: 'expected a key' });
-const text = z.string({ error: 'expected a text' });
-const whole = z.number({ error: 'expected a whole number' }).int().nonnegative();
+const text = z.string({ error: 'expected a string' });
+const whole = z.number({ error: 'expected an integer' }).int().nonnegative();
 const relation = z.enum(['=', '!=', '<', '>']);
 const value = text.refine(value => !hasHalfCharacter(value), {
-  error: 'which has half a character in it: bytes that are no text go in "value_base64"',
+  error: 'which contains an unpaired surrogate: use "value_base64" for binary data',
 });
 const valueFields = { value: value.optional(), value_base64: z.base64().optional() };
 const rangeFields = { prefix: key.optional(), start: key.optional(), end: key.optional() };
 
-/** What is compared: one of these in each comparison. */
+/** Each comparison must test exactly one of these fields. */
 const comparable = [
   'exists',
   'version',
@@ -81,13 +81,13 @@ function problemOfComparison(body: Named): string | undefined {
   const found = subjects.filter(name => body[name] !== undefined);
   if (found.length !== 1 || others.some(name => body[name] !== undefined)) {
     const other = subjects.includes('lock') ? 'key' : 'lock';
-    return `expected a "${subjects[0]}" beside "${compared}", and no "${other}"`;
+    return `expected a "${subjects[0]}" with "${compared}", and no "${other}"`;
   }
   if (body['end'] !== undefined && body['start'] === undefined) {
-    return 'expected a "start" beside "end"';
+    return 'expected a "start" with "end"';
   }
   const hasRelation = !['exists', 'token', 'alive'].includes(compared);
-  return body['is'] === undefined || hasRelation ? undefined : `"${compared}" takes no "is"`;
+  return body['is'] === undefined || hasRelation ? undefined : `"${compared}" cannot be combined with "is"`;
 }
 
 function subjectsOf(compared: string): readonly string[] {
@@ -100,7 +100,7 @@ const seconds = z
   .positive()
   .max(ttlMaxMs / msPerSecond);
 const flag = z.boolean({ error: 'expected true or false' });
-/** Refuses the field when there is something wrong with it beside the others. */
+/** Creates a cross-field check that reports its error on `field`. */
 const checked =
   <Body>(field: string, problemOf: (body: Body) => string | undefined) =>
   (body: Body, context: z.RefinementCtx): void => {
@@ -141,7 +141,7 @@ const operationShape = z.discriminatedUnion('op', [
   z.strictObject({
     op: z.literal('incr'),
     key,
-    by: z.number({ error: 'expected a whole number' }).int().default(1),
+    by: z.number({ error: 'expected an integer' }).int().default(1),
   }),
   z.strictObject({ op: z.literal('put_all'), entries: z.array(z.unknown()) }),
   z.strictObject({ op: z.literal('grant'), ttlMs }),
@@ -170,8 +170,8 @@ const operationShape = z.discriminatedUnion('op', [
   }),
 ]);
 
-/** Looked at first: a body of a million wrong ones would take many seconds. */
-const tooMany = { error: `expected at most ${operationsMax} of them` };
+/** Bounds the array length, because validating a million invalid elements takes many seconds. */
+const tooMany = { error: `expected at most ${operationsMax} elements` };
 
 export const transactionShape = z.strictObject({
   compare: z.array(comparisonShape).max(operationsMax, tooMany).default([]),

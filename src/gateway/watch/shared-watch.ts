@@ -6,50 +6,50 @@ import type { ClusterError } from '../../common/errors/cluster-error.ts';
 import { mebibyte } from '../../common/types.ts';
 import type { WatchChange, WatchFilter, WatchName } from '../../machines/runtime/registry.ts';
 
-/** Somebody at the other end of a connection. */
+/** A client connection that receives watch events. */
 export type WatchReader = {
-  /** Everything up to here has been told. */
+  /** The last revision sent to this reader. */
   seen: number;
-  /** What waits for it. */
+  /** Bytes written but not yet flushed to the client. */
   readonly backlogBytes: number;
   write(bytes: Buffer): void;
-  /** The last word. */
+  /** Sends an `end` event and closes the stream. */
   end(code: string, detail: string, more?: object): void;
-  /** Calls once what waited has gone. */
+  /** Calls `run` once the backlog has been flushed. */
   onceDrained(run: () => void): void;
 };
 
-/** A watch of the cluster. */
+/** A watch from the gateway to a server. */
 type Upstream = Pick<ClusterWatch<WatchName>, 'close' | 'pause' | 'resume'>;
 export type OpenWatch<Name extends WatchName> = (
   watch: Omit<WatchOptions<Name>, 'directory'>,
 ) => Upstream;
 
-/** What is watched, and how it is told. */
+/** The state machine and filter to watch, and the serializer for its changes. */
 export type WatchSubject<Name extends WatchName> = {
   readonly machine: Name;
   readonly filter: WatchFilter<Name>;
   readonly words: ChangeWords<WatchChange<Name>>;
 };
 
-/** What was told last is kept up to here, for those who come back. */
+/** The size of the replay buffer, which holds recent events for reconnecting clients. */
 const keptMaxBytes = 3 * mebibyte;
 const keptMaxMessages = 4096;
-/** Who lets more than this wait is too slow. The bytes are the same for all of them. */
+/** A reader with a larger backlog is disconnected. All readers share the same buffers. */
 const backlogMaxBytes = 4 * mebibyte;
-/** Who joins gets all that is kept at once, and must not be too slow because of that. */
+/** Leaves room in the backlog for the whole replay buffer, which a joining reader gets at once. */
 const joinMaxBytes = backlogMaxBytes - keptMaxBytes;
-/** So many are served, then others have their turn: a put does not wait for all watchers. */
+/** Fan-out yields to the event loop after this many readers, so that it does not delay writes. */
 const readersPerTurn = 64;
-/** So many get at a time what is no longer kept here, each by a watch of its own. */
+/** The maximum number of concurrent catch-up watches, for readers behind the replay buffer. */
 const catchUpsMax = 32;
-/** Who reads nothing for so long gives its turn up. */
+/** A reader that stalls this long while catching up is disconnected. */
 const patienceMs = 10_000;
 
 /**
- * One watch of the cluster for all who watch the same here. What it tells is put into words
- * once and kept for a while; every reader has a place in it. Who is behind what is kept gets a
- * watch of its own until it is not.
+ * Fans one upstream watch out to all readers with the same filter. Events are encoded once and held
+ * in a replay buffer. A reader that is behind the buffer gets its own upstream watch until it has
+ * caught up.
  */
 export class SharedWatch<Name extends WatchName> {
   readonly #open: OpenWatch<Name>;
@@ -59,7 +59,7 @@ export class SharedWatch<Name extends WatchName> {
   readonly #bufferShare: (readerCount: number) => number;
   #kept: WatchMessage[] = [];
   #keptBytes = 0;
-  /** What comes behind it is kept. */
+  /** The buffer holds all events after this revision. */
   #floor: number;
   #through: number;
   readonly #readers = new Set<WatchReader>();
@@ -73,7 +73,7 @@ export class SharedWatch<Name extends WatchName> {
     readonly after: number;
     /** The fraction of a full replay buffer that this watch may use. Defaults to 1. */
     readonly bufferShare?: (readerCount: number) => number;
-    /** Nobody reads any more, or the cluster has ended it. */
+    /** Called when the last reader leaves or the cluster ends the watch. */
     readonly onOver: () => void;
   }) {
     const { open, subject, after, onOver } = options;
@@ -92,7 +92,7 @@ export class SharedWatch<Name extends WatchName> {
     });
   }
 
-  /** The watches of the cluster that it needs now. */
+  /** The number of open upstream watches, including catch-up watches. */
   get upstreamCount(): number {
     return 1 + this.#catchUps.size;
   }
@@ -117,7 +117,7 @@ export class SharedWatch<Name extends WatchName> {
     const message = this.#inWords(changes, this.#through, through);
     this.#through = Math.max(this.#through, through);
     const last = this.#kept.at(-1);
-    // A long quiet time is one step: who has seen a part of it sees the rest.
+    // Merge consecutive progress messages so that they do not fill the buffer.
     if (message.isProgress && last?.isProgress === true) {
       this.#kept.pop();
       this.#keptBytes -= last.bytes.length;
@@ -136,7 +136,7 @@ export class SharedWatch<Name extends WatchName> {
     this.#keptBytes += message.bytes.length;
   }
 
-  /** The newest message stays, however large it is: all readers are still to get it. */
+  /** Evicts old messages. The newest always stays, because the readers have not received it yet. */
   #forgetOldest(): void {
     const share = Math.min(1, this.#bufferShare(this.#readers.size + this.#catchUps.size));
     let count = 0;
@@ -167,7 +167,7 @@ export class SharedWatch<Name extends WatchName> {
     this.#isTelling = false;
   }
 
-  /** Tells what is kept and news to the reader. */
+  /** Sends the reader the buffered events it has not seen, or queues it for catch-up. */
   #tell(reader: WatchReader): void {
     if (reader.seen < this.#floor) {
       this.#readers.delete(reader);
@@ -182,14 +182,14 @@ export class SharedWatch<Name extends WatchName> {
     }
   }
 
-  /** Most readers miss only the newest, so it is looked for from the end. */
+  /** Searches from the end, because most readers lack only the newest message. */
   #messagesAfter(seen: number): readonly WatchMessage[] {
     let place = this.#kept.length;
     while ((this.#kept[place - 1]?.through ?? 0) > seen) place -= 1;
     return this.#kept.slice(place);
   }
 
-  /** False when the reader is too slow, and was told so. */
+  /** Writes to the reader, or disconnects it and returns false if its backlog is too large. */
   #give(reader: WatchReader, bytes: Buffer): boolean {
     if (reader.backlogBytes > backlogMaxBytes) {
       this.#endAsLagging(reader);
@@ -201,7 +201,7 @@ export class SharedWatch<Name extends WatchName> {
 
   #endAsLagging(reader: WatchReader): void {
     this.leave(reader);
-    reader.end('lagging', 'you read too slowly; come back with Last-Event-ID');
+    reader.end('lagging', 'the client is reading too slowly; reconnect with Last-Event-ID');
   }
 
   #catchUpNext(): void {
@@ -212,7 +212,7 @@ export class SharedWatch<Name extends WatchName> {
     }
   }
 
-  /** What the reader has missed, at its own speed: the server waits while it does not read. */
+  /** Replays missed events with backpressure: the upstream watch pauses while the reader lags. */
   #catchUp(reader: WatchReader): void {
     const { machine, filter } = this.#subject;
     const watch = this.#open({
@@ -227,7 +227,7 @@ export class SharedWatch<Name extends WatchName> {
           return;
         }
         watch.pause();
-        // Others wait for their turn.
+        // A stalled reader must not hold a catch-up slot that other readers are waiting for.
         const timer = setTimeout(() => this.#endAsLagging(reader), patienceMs);
         reader.onceDrained(() => {
           clearTimeout(timer);
@@ -242,7 +242,7 @@ export class SharedWatch<Name extends WatchName> {
     this.#catchUps.set(reader, watch);
   }
 
-  /** If it has, it goes on with the others; what is kept may have moved on meanwhile. */
+  /** Moves the reader to the shared watch if it has reached the current start of the buffer. */
   #hasCaughtUp(reader: WatchReader): boolean {
     if (reader.seen < this.#floor || !this.#catchUps.has(reader)) return false;
     this.#stopCatchUp(reader);

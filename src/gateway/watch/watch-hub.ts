@@ -9,14 +9,14 @@ const askTimeoutMs = 1000;
 /** All watches together retain as many recent events as this number of full replay buffers. */
 const replayBuffersMax = 16;
 
-/** Whatever it watches. */
+/** A shared watch on any state machine. */
 type AnyWatch = Pick<SharedWatch<WatchName>, 'join' | 'leave' | 'upstreamCount'>;
 
-/** All watches of this client server: one of the cluster for whatever several watch alike. */
+/** Manages the gateway's watches. Clients with the same filter share one upstream watch. */
 export class WatchHub {
   readonly #client: ClusterClient;
   readonly #streams: StreamLimiter;
-  /** By what they tell. */
+  /** Keyed by state machine and filter. */
   readonly #watches = new Map<string, AnyWatch>();
 
   constructor(client: ClusterClient, streams: StreamLimiter) {
@@ -24,17 +24,17 @@ export class WatchHub {
     this.#client = client;
   }
 
-  /** Watches of the cluster that are open. */
+  /** The number of open upstream watches. */
   get upstreamCount(): number {
     return [...this.#watches.values()].reduce((sum, watch) => sum + watch.upstreamCount, 0);
   }
 
-  /** The revision of the machine that is the newest now, as a linearizable read tells. */
+  /** Returns the state machine's current revision, using a linearizable read. */
   newestRevision(machine: WatchName, timeoutMs: number): Promise<number> {
     return this.#revision(machine, { consistency: 'lease' }, timeoutMs);
   }
 
-  /** Tells the reader what happens behind what it has seen. Returns what ends that. */
+  /** Subscribes the reader to changes after `reader.seen`. Returns a function that unsubscribes. */
   async join<Name extends WatchName>(
     subject: WatchSubject<Name>,
     reader: WatchReader,
@@ -42,7 +42,7 @@ export class WatchHub {
     const name = JSON.stringify([subject.machine, subject.filter]);
     if (!this.#watches.has(name)) {
       const after = await this.#beginning(subject.machine, reader.seen);
-      // Somebody else may have opened it meanwhile.
+      // Another request may have opened the watch during the await.
       if (!this.#watches.has(name)) this.#openShared(name, subject, after);
     }
     const watch = this.#watches.get(name);
@@ -68,8 +68,8 @@ export class WatchHub {
   }
 
   /**
-   * One who has missed much must not hold up all who come later: what is shared begins now, as far
-   * as any server knows. Nor must one who says that it has seen what is yet to come.
+   * Picks the starting revision of a shared watch: the current revision on any server. Starting at
+   * the first reader's revision would delay later readers if it were far in the past or future.
    */
   #beginning(machine: WatchName, seen: number): Promise<number> {
     const demand = { consistency: 'local' } as const;

@@ -3,34 +3,35 @@ import { ClusterError } from '../../../common/errors/cluster-error.ts';
 import type { Exchange } from '../exchange.ts';
 import { leftMs } from '../request-state.ts';
 
-/** Whoever is let in shall have an answer by then: well before the deadline of most. */
+/** The latency target for admitted writes, well below the default request deadline. */
 const promptMs = 2000;
-/** As long as answers come so soon, more can be let in. */
+/** The limit can grow while latency is below this value. */
 const quickMs = 500;
-/** So many are let in, however slow it goes; and so many before it is known how fast it goes. */
+/** The minimum and the initial concurrency limit. */
 const [writesMin, writesFirst] = [16, 1024];
-/** What the answer says, too. */
+/** Matches the Retry-After header of a rejection. */
 const retryAfterMs = 1000;
-/** Nobody is held for longer, however often it has come too early. */
+/** The longest delay imposed on a client that keeps retrying too early. */
 const holdMaxMs = 4 * retryAfterMs;
 
-/** Thrown by the thousand when it is thrown at all, so it is made once. */
-const tooMuch = new ClusterError('overloaded', 'more is under way here than can be done soon');
+/** Allocated once, because under overload it is thrown thousands of times. */
+const tooMuch = new ClusterError('overloaded', 'the gateway is overloaded: too many writes in flight');
 
-/** Of a write that was let in. */
+/** The state of an admitted write. */
 type Stay = {
-  /** So many were there with it. */
+  /** The number of writes in flight at admission, including this one. */
   readonly besides: number;
-  /** Its body has come: time that a client takes to send it says nothing of us. */
+  /** When the latest body chunk arrived. Latency is measured from here to exclude upload time. */
   wholeAtMs: number;
-  /** Of its body, so far. */
+  /** Body bytes received so far. */
   bytes: number;
   isOver: boolean;
 };
 
 /**
- * Lets in no more writes than can be done soon. How many these are shows when answers are late:
- * whoever had so many beside it and took so long says what would have been quick enough.
+ * Adaptive concurrency limit for writes, which applies backpressure to clients. The limit shrinks
+ * when latency stays above 2 s and grows while busy and below 500 ms. Excess writes are rejected
+ * with `overloaded` (HTTP 429).
  */
 export class Turnstile {
   readonly #writesMax: number;
@@ -40,17 +41,17 @@ export class Turnstile {
   #limit: number;
   #writes = 0;
   #refusedCount = 0;
-  /** No answer has been in time since then. */
+  /** Every write has missed the latency target since this time. */
   #lateSinceMs: number | undefined;
-  /** Of the bodies of all that are under way, as far as they have come. */
+  /** Body bytes received so far, summed over all writes in flight. */
   #bytes = 0;
-  /** When those who were turned away may come again, and how long that is. */
+  /** The end time and duration of the backoff for each socket that had a write rejected. */
   readonly #turnedAway = new WeakMap<object, { readonly untilMs: number; readonly ms: number }>();
 
   constructor(options: {
     readonly writesMax: number;
     readonly bytesMax: number;
-    /** While nobody leads, it is not the number of writes that makes them late. */
+    /** Latency without a leader is not caused by load, so it does not reduce the limit. */
     readonly hasLeader: () => boolean;
     readonly nowMs?: () => number;
   }) {
@@ -61,7 +62,7 @@ export class Turnstile {
     this.#limit = Math.min(writesFirst, options.writesMax);
   }
 
-  /** So many writes are let in at a time. */
+  /** The current maximum number of concurrent writes. */
   get limit(): number {
     return this.#limit;
   }
@@ -70,7 +71,7 @@ export class Turnstile {
     return this.#refusedCount;
   }
 
-  /** Runs a write; rejects when there is no room for it. */
+  /** Runs a write, or rejects with `overloaded` if the count or byte limit is reached. */
   async pass(ctx: Exchange, run: () => Promise<void>): Promise<void> {
     const { req, state } = ctx;
     const heldMs = await this.#holdHasty(ctx);
@@ -90,7 +91,7 @@ export class Turnstile {
       isAnswered = true;
     } finally {
       const tookMs = this.#nowMs() - stay.wholeAtMs;
-      // That a body never came whole says nothing of us; and whoever is refused is so at once.
+      // Incomplete uploads, long polls and fast failures do not reflect the cluster's latency.
       const isTelling = req.complete && !stay.isOver && (isAnswered || tookMs > promptMs);
       if (isTelling) this.#learn(Math.max(stay.besides, this.#writes), tookMs);
       this.#leave(stay);
@@ -98,8 +99,9 @@ export class Turnstile {
   }
 
   /**
-   * Whoever comes again at once would be turned away again and again, and that would take the time
-   * in which others are served: each time it is held twice as long. Returns how long it had to be.
+   * Delays a client that retries before its backoff ends, because a tight loop of rejections would
+   * take CPU time from other requests. The backoff doubles with each early retry. Returns the
+   * backoff that was enforced, or 0.
    */
   async #holdHasty(ctx: Exchange): Promise<number> {
     const { socket } = ctx.req;
@@ -135,7 +137,7 @@ export class Turnstile {
     const nowMs = this.#nowMs();
     if (tookMs > promptMs) {
       this.#lateSinceMs ??= nowMs;
-      // After a change of the leader all are late, once.
+      // A leader change delays all writes once, so only sustained latency reduces the limit.
       if (nowMs - this.#lateSinceMs < promptMs || !this.#hasLeader()) return;
       const fitting = Math.floor((besides * promptMs) / tookMs);
       this.#limit = Math.max(writesMin, Math.min(this.#limit, fitting));

@@ -9,22 +9,22 @@ type FramingError = Error & { readonly code?: string; readonly reason?: string }
 const words: Readonly<Record<string, readonly [RequestProblemCode, string, string]>> = {
   HPE_HEADER_OVERFLOW: [
     'headersTooLarge',
-    'the headers are larger than 16 KiB together',
-    'Send what is large as the body.',
+    'the request headers exceed 16 KiB',
+    'Send large data in the request body.',
   ],
   HPE_CHUNK_EXTENSIONS_OVERFLOW: [
     'badRequest',
-    'the extensions of the chunks are too large',
-    'Send the body without any.',
+    'the HTTP chunk extensions are too large',
+    'Send the body without chunk extensions.',
   ],
   ERR_HTTP_REQUEST_TIMEOUT: [
     'requestTimeout',
-    'the request did not arrive whole in time',
-    'Send it again, all of it at once.',
+    'timed out waiting for the complete request',
+    'Send the request again without pausing.',
   ],
 };
 
-/** What is no request, or never becomes one, is answered as every other mistake. */
+/** Responds to malformed or incomplete HTTP requests in the standard error format. */
 export function answerFramingErrors(server: Server, newest: NewestAnswers): void {
   server.on('clientError', (error: FramingError, socket) => {
     const response = newest.get(socket);
@@ -32,12 +32,12 @@ export function answerFramingErrors(server: Server, newest: NewestAnswers): void
     if (error.code === 'ECONNRESET' || !socket.writable) {
       socket.destroy();
     } else if (isUnderWay && response.req.complete) {
-      // What is odd came behind a whole request: that one may have its effect, and is answered.
+      // The bad bytes follow a complete request, which may take effect and needs its response.
       response.shouldKeepAlive = false;
       response.once('finish', () => socket.end());
     } else if (isUnderWay && (response.headersSent || response.socket === null)) {
-      // In the middle of an answer nothing can be said. Nor while an earlier request waits for its
-      // own: it would take the refusal for that, though it may have its effect.
+      // An error cannot be sent in the middle of a response, or while an earlier pipelined request
+      // is pending. The client would read it as the rejection of that request, which may commit.
       socket.destroy();
     } else {
       socket.end(answerText(problemFor(error)));
@@ -48,13 +48,13 @@ export function answerFramingErrors(server: Server, newest: NewestAnswers): void
 function problemFor({ code = '', reason, message }: FramingError): Problem {
   const [name, detail, hint] = words[code] ?? [
     'badRequest',
-    `what was sent is no HTTP request (${reason ?? message})`,
-    'Send HTTP/1.1, as curl does; there is no HTTPS here yet.',
+    `the request is not valid HTTP (${reason ?? message})`,
+    'Use plain HTTP/1.1. The gateway does not support HTTPS.',
   ];
   return problemOf({ code: name, detail, hint, outcome: 'rejected', request: randomUUID() });
 }
 
-/** The whole answer as it goes over the wire: there is no request to which it could belong. */
+/** Formats a raw HTTP response, because a parse error has no ServerResponse to write to. */
 function answerText(problem: Problem): string {
   const body = JSON.stringify(problem);
   const headers = {

@@ -4,9 +4,9 @@ import { isLoopback, isWildcard, parseGatewayUrl, parseHost } from '../../../com
 const hostHeader = /^(?:\[([0-9A-Fa-f:.]+)\]|([^[\]:@/\\?#\s]+))(?::\d{1,5})?$/;
 
 /**
- * Is the request meant for us? A page can point a name of its own at 127.0.0.1 and then speak to
- * whoever listens there as its own origin (DNS rebinding). It cannot do so with an address, and not
- * with a name that only its owner can point elsewhere.
+ * Checks the Host header to prevent DNS rebinding, in which a web page points its own domain at
+ * 127.0.0.1 to gain same-origin access. IP addresses, localhost and the allowed names are safe
+ * because an attacker cannot rebind them.
  */
 export function isKnownHost(header: string, allowed: readonly string[]): boolean {
   const [, bracketed, plain] = hostHeader.exec(header) ?? [];
@@ -19,17 +19,16 @@ export function isKnownHost(header: string, allowed: readonly string[]): boolean
 
 const withoutDot = (name: string): string => name.toLowerCase().replace(/\.$/, '');
 
-/** A warning for whoever listens where others can reach it; undefined on the loopback. */
+/** Returns a security warning if `host` is not a loopback address. */
 export function exposureOf(host: string): string | undefined {
   if (isLoopback(host)) return undefined;
   const where = isWildcard(host) ? 'all addresses of this machine' : host;
   return (
-    `listens on ${where}: whoever reaches the port can read and change everything, members ` +
-    'included, for there are no passwords yet; keep it in a trusted network, or on 127.0.0.1'
+    `listens on ${where} without authentication: anyone who can reach the port can read ` + 'and change all data and the membership; use a trusted network or 127.0.0.1'
   );
 }
 
-/** Names that are no addresses: under them the client server was told to be reached. */
+/** Returns the host names in `hosts`, omitting IP addresses and invalid entries. */
 export const namesIn = (hosts: readonly string[]): string[] =>
   hosts.flatMap(host => parseAllowedHost(host) ?? []).filter(host => isIP(host) === 0);
 

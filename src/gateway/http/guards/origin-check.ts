@@ -3,36 +3,36 @@ import type { Exchange } from '../exchange.ts';
 import { isKnownHost } from './host-check.ts';
 
 /*
- * Any page in an operator's browser can send requests to 127.0.0.1. Unasked, a browser sends only
- * simple ones for it: GET, HEAD, or POST with a type that a form can have, and no headers of its
- * own. For everything else it asks first (OPTIONS), and is never given leave. So a POST needs the
- * JSON type or a header that no form has; and what a browser says about the page that sends counts.
+ * CSRF protection. Any page in an operator's browser can send requests to 127.0.0.1. Without a CORS
+ * preflight, a browser sends only simple requests: GET, HEAD, or POST with a form content type and
+ * no custom headers. The gateway never approves a preflight. A POST from a browser therefore needs
+ * a JSON content type or a custom header. Origin and Sec-Fetch-Site are checked as well.
  *
  * Browsers add Origin to every POST (Fetch standard, "append a request Origin header"). A request
  * with neither Origin nor Sec-Fetch-Site therefore needs no special header or content type.
  */
 
-/** Says nothing that is kept: whether we are alive, whether we serve, figures. */
+/** Paths that expose no stored values and can be read from any origin. */
 const publicPaths: ReadonlySet<string> = new Set(['/livez', '/readyz', '/metrics']);
-/** The page and the client server have the same origin, or there is no page. */
+/** Sec-Fetch-Site values of requests that are same-origin or not initiated by a page. */
 const ownSites: ReadonlySet<string> = new Set(['', 'same-origin', 'none']);
 const deliberateHeader = 'X-Gossip-Raft';
 export const jsonType = /^application\/(json|[\w.+-]+\+json)$/;
 
-/** Headers of every answer: nothing is guessed, and nothing is part of another origin's page. */
+/** Sent with every response to disable MIME sniffing and cross-origin embedding. */
 export const answerHeaders: Readonly<Record<string, string>> = {
   'X-Content-Type-Options': 'nosniff',
   'Cross-Origin-Resource-Policy': 'same-origin',
 };
 const labels = Object.entries(answerHeaders);
-/** A value may be a page with scripts in it; opened, it must be able to do nothing here. */
+/** A stored value may be HTML with scripts. This policy sandboxes it when a browser opens it. */
 export const valuePolicy = "default-src 'none'; sandbox; frame-ancestors 'none'";
 
 export function labelAnswer(ctx: Exchange): void {
   for (const [name, value] of labels) ctx.set(name, value);
 }
 
-/** Turns away what other sites' pages send, and what is meant for another host. */
+/** Rejects cross-origin requests and requests whose Host header is not allowed. */
 export function refuseForeignPages(ctx: Exchange, allowedHosts: readonly string[]): void {
   requireHost(ctx);
   const isPublicRead = (ctx.method === 'GET' || ctx.method === 'HEAD') && publicPaths.has(ctx.path);
@@ -47,18 +47,17 @@ const isFromBrowser = ({ req: { headers } }: Exchange): boolean =>
 
 function requireHost(ctx: Exchange): void {
   if (ctx.req.headers.host === undefined && ctx.req.httpVersion !== '1.0') {
-    throw new RequestProblem('badRequest', 'the header Host is missing', 'HTTP/1.1 needs one.');
+    throw new RequestProblem('badRequest', 'the header Host is missing', 'HTTP/1.1 requires it.');
   }
 }
 
 function refuseForeignHost(ctx: Exchange, allowedHosts: readonly string[]): void {
   const { host } = ctx.req.headers;
-  // HTTP/1.0 knows none; every browser sends one.
+  // HTTP/1.0 clients may omit Host. That is safe because browsers always send it.
   if (host === undefined || isKnownHost(host, allowedHosts)) return;
   const name = JSON.stringify(host.slice(0, 100));
   const hint =
-    'Use an address or localhost, or list the name: --allowed-hosts, or "allowedHosts" in the ' +
-    'configuration.';
+    'Use an IP address or localhost, or add the name to --allowed-hosts or to ' + '"allowedHosts" in the configuration.';
   const detail = `the Host header is ${name}, which is not listed in the allowedHosts setting`;
   throw new RequestProblem('foreignHost', detail, hint);
 }
@@ -67,10 +66,10 @@ function refuseForeignOrigin(ctx: Exchange): void {
   const origin = ctx.get('Origin');
   const site = ctx.get('Sec-Fetch-Site');
   if ((origin === '' || isOwn(origin, ctx)) && ownSites.has(site)) return;
-  const page = origin === '' ? 'a page of another site' : `a page of ${origin.slice(0, 100)}`;
+  const page = origin === '' ? 'another site' : `${origin.slice(0, 100)}`;
   const open = [...publicPaths].join(', ');
-  const hint = `Ask from the command line, or open the address itself; pages may read ${open}.`;
-  throw new RequestProblem('foreignOrigin', `this request comes from ${page}`, hint);
+  const hint = `Use a non-browser client or open the URL directly. Exempt paths: ${open}.`;
+  throw new RequestProblem('foreignOrigin', `cross-origin request from ${page} is not allowed`, hint);
 }
 
 function isOwn(origin: string, ctx: Exchange): boolean {
@@ -81,12 +80,12 @@ function isOwn(origin: string, ctx: Exchange): boolean {
   }
 }
 
-/** Was this POST meant, or could any form have sent it? */
+/** Rejects a browser POST that an HTML form could have sent. */
 export function requireDeliberate(ctx: Exchange): void {
   if (ctx.method !== 'POST' || !isFromBrowser(ctx) || ctx.get(deliberateHeader) !== '') return;
   if (jsonType.test(typeOf(ctx))) return;
-  const detail = `the header ${deliberateHeader} is missing: any web page could have sent this`;
-  const hint = `Send it: ${curlLine(ctx, `-H '${deliberateHeader}: 1'`)}`;
+  const detail = `the header ${deliberateHeader} is missing: browsers must send it to prevent CSRF`;
+  const hint = `Add the header: ${curlLine(ctx, `-H '${deliberateHeader}: 1'`)}`;
   throw new RequestProblem('missingHeader', detail, hint);
 }
 
@@ -94,7 +93,7 @@ export function requireDeliberate(ctx: Exchange): void {
 export const requireJson = (ctx: Exchange, curlFlags: string): void =>
   requireType(ctx, [jsonType], 'JSON', curlFlags);
 
-/** The same for other types, of which none may be one that a form can send. */
+/** Requires a browser to declare one of `types`, which must not include any form content type. */
 export function requireType(
   ctx: Exchange,
   types: readonly RegExp[],
@@ -109,18 +108,18 @@ export function requireType(
   throw new RequestProblem(
     'wrongContentType',
     detail,
-    `Send it as ${name}: ${curlLine(ctx, curlFlags)}`,
+    `Send the body as ${name}: ${curlLine(ctx, curlFlags)}`,
   );
 }
 
-/** The type of the body, without what follows a semicolon. */
+/** Returns the request's Content-Type in lowercase, without parameters. */
 export function typeOf(ctx: Exchange): string {
   const header = ctx.get('Content-Type');
   const end = header.indexOf(';');
   return (end < 0 ? header : header.slice(0, end)).trim().toLowerCase();
 }
 
-/** The request as it would have worked, to be pasted into a shell. */
+/** Formats a curl command for the corrected request, for use in a hint. */
 function curlLine(ctx: Exchange, flags: string): string {
   const { host = 'localhost' } = ctx.req.headers;
   const url = `http://${host}${ctx.url}`.replaceAll("'", '%27');

@@ -1,13 +1,12 @@
 import type { RequestListener, ServerResponse } from 'node:http';
 import type { Duplex } from 'node:stream';
 
-/** By connection, the answer to the request that came last. */
+/** The response to the most recent request on each connection. */
 export type NewestAnswers = WeakMap<Duplex, ServerResponse>;
 
 /**
- * A client may send its next request before the last one is answered (RFC 9112 §9.3.2). They take
- * effect in their order: a deletion that came behind a write, and was done before it, would leave
- * the key there.
+ * Runs pipelined requests (RFC 9112 §9.3.2) one at a time, in order. Otherwise a DELETE could
+ * overtake the PUT before it and leave the key in place.
  */
 export function inOrder(newest: NewestAnswers, handle: RequestListener): RequestListener {
   return (request, response) => {

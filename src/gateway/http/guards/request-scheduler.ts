@@ -1,22 +1,24 @@
 import type { IncomingMessage, RequestListener, Server, ServerResponse } from 'node:http';
 
-/** For so long requests are begun in a turn of the event loop. */
+/** The time budget for starting requests in one event-loop iteration. */
 const turnMs = 2;
 
-const arrival = Symbol('when its head has come');
+const arrival = Symbol('request arrival time');
 type Arrived = IncomingMessage & { [arrival]?: number };
 
-/** On the clock of `performance`: a request may have waited before it was begun. */
+/** Returns the `performance.now()` time at which the headers arrived, before any queueing. */
 export const arrivedAtMs = (request: Arrived): number => request[arrival] ?? performance.now();
 
 /**
- * Node accepts one connection in each turn of its event loop, and hears the cluster once. When a
- * turn begins whatever thousands of clients have sent, newcomers wait for half a minute, of which
- * no deadline knows, and so does every answer of the cluster. So what does not fit into a turn is
- * begun in the next ones, and while connections come, a turn takes one of them and one request.
+ * Spreads request handling over short event-loop iterations.
  *
- * No request is begun from within the parser: that has read its head only, and a body that came in
- * the same packet would have to be waited for, with a timer and listeners.
+ * In each iteration, Node.js accepts one connection and polls the cluster's sockets once. If an
+ * iteration started thousands of requests, cluster responses would be delayed and new connections
+ * could wait 30 s, unseen by any deadline. Requests beyond the time budget are therefore deferred.
+ * While connections are arriving, each iteration starts only one request.
+ *
+ * A request never starts inside the parser callback. Only the headers are parsed at that point, so
+ * even a body from the same packet would need a timer and listeners.
  */
 export function inShortTurns(server: Server, handle: RequestListener): RequestListener {
   const waiting: (readonly [IncomingMessage, ServerResponse])[] = [];

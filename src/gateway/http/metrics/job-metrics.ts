@@ -3,7 +3,7 @@ import type { ClusterView } from '../../../client/cluster/cluster-view.ts';
 import { jobDurationBoundsMs } from '../../../common/types.ts';
 import { RemoteHistogram } from './metric-types.ts';
 
-/** As Prometheus wants them. */
+/** Prometheus measures durations in seconds. */
 const boundsSeconds = jobDurationBoundsMs.map(ms => ms / 1000);
 
 type Activity = ClusterView['queues'][number];
@@ -29,19 +29,19 @@ export class JobMetrics {
     this.#depth = gauge('queue_jobs', 'Jobs in each state', ['queue', 'state']);
     this.#oldest = gauge(
       'queue_oldest_ready_seconds',
-      'How long the oldest job that is ready has been so',
+      'Time the oldest ready job has been waiting to be claimed',
       ['queue'],
     );
     this.#marks = counter(
       'queue_events_total',
-      'Jobs that were added, and that came into each state, since the leader was started',
+      "Jobs added and job state transitions since the leader's process started",
       ['queue', 'event'],
     );
-    this.#waiting = gauge('queue_waiting_workers', 'Requests that wait for jobs', ['queue']);
-    this.#stale = counter('job_stale_tokens_total', 'Words of workers that had lost their jobs');
+    this.#waiting = gauge('queue_waiting_workers', 'Claim requests waiting for jobs', ['queue']);
+    this.#stale = counter('job_stale_tokens_total', 'Worker requests rejected for a stale token');
     this.#durations = {
-      toStart: histogram('job_start_seconds', 'From adding a job to its first worker'),
-      toDone: histogram('job_done_seconds', 'From a worker to its result'),
+      toStart: histogram('job_start_seconds', 'Time from adding a job to its first claim'),
+      toDone: histogram('job_done_seconds', 'Time from claiming a job to its completion'),
     };
   }
 
@@ -49,7 +49,7 @@ export class JobMetrics {
     this.#omitted.set(omittedQueues);
     this.#stale.reset();
     this.#stale.inc(staleJobTokens);
-    // A queue that is gone, or was seen by another leader, must not stay as it was.
+    // Reset to drop the series of removed queues and the values from a previous leader.
     const durations = Object.values(this.#durations);
     for (const gauge of [this.#depth, this.#oldest, this.#marks, this.#waiting, ...durations]) {
       gauge.reset();

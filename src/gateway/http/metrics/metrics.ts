@@ -22,7 +22,7 @@ type Observed = {
   readonly turnstile: Turnstile;
 };
 
-/** Figures of the client server, and of the cluster as it sees it, for Prometheus. */
+/** Prometheus metrics for the gateway and for its view of the cluster. */
 export class GatewayMetrics {
   readonly #registry = new Registry();
   readonly #durations: Histogram;
@@ -39,7 +39,7 @@ export class GatewayMetrics {
   readonly #syncs: Counter;
   readonly #troubles: Readonly<Record<'each' | 'all', Counter>>;
   readonly #figures: Gauge;
-  /** Those that have a row for each server. */
+  /** The metrics that have a `server` label. */
   readonly #ofServers: (Gauge | Counter)[] = [];
   readonly #jobs: JobMetrics;
   readonly #memory = new MemoryMetrics(this.#registry);
@@ -50,7 +50,7 @@ export class GatewayMetrics {
     registerProcessMetrics(this.#registry);
     this.#durations = new Histogram({
       name: 'gossip_raft_http_request_seconds',
-      help: 'Time from a request to its answer',
+      help: 'HTTP request duration in seconds',
       labelNames: ['method', 'route', 'status'],
       buckets: [0.001, 0.002, 0.005, 0.01, 0.02, 0.05, 0.1, 0.25, 0.5, 1, 2.5, 5],
       registers,
@@ -61,46 +61,46 @@ export class GatewayMetrics {
       return made;
     };
     this.#health = gauge('health', '2 green, 1 yellow, 0 red');
-    this.#survives = gauge('survives', 'How many more voters may fail');
-    this.#term = gauge('term', 'Newest term that a server has told of');
-    this.#up = gauge('server_up', 'Whether the server answers', ['server']);
-    this.#leads = gauge('server_leads', 'Whether the server leads', ['server']);
+    this.#survives = gauge('survives', 'Number of additional voter failures the cluster tolerates');
+    this.#term = gauge('term', 'Highest term reported by any server');
+    this.#up = gauge('server_up', '1 if the server is reachable', ['server']);
+    this.#leads = gauge('server_leads', '1 if the server is the leader', ['server']);
     this.#indexes = gauge('server_index', 'Log indexes of the server', ['server', 'kind']);
-    this.#lease = gauge('server_lease_remaining_seconds', 'Rest of the lease', ['server']);
+    this.#lease = gauge('server_lease_remaining_seconds', 'Time left on the leader lease', ['server']);
     this.#reads = this.#counter(
       'server_reads_total',
-      'Reads of keys since the server started, by what they rested on',
+      'Reads since the server started, by consistency level',
       ['server', 'kind'],
     );
     this.#readRounds = this.#counter(
       'server_read_rounds_total',
-      'Rounds of messages that were needed only to confirm reads; a lease read needs none',
+      'Heartbeat rounds sent only to confirm reads (ReadIndex); lease reads need none',
       ['server'],
     );
-    this.#messages = this.#counter('server_messages_total', 'Messages to others', [
+    this.#messages = this.#counter('server_messages_total', 'Messages sent to peers', [
       'server',
       'kind',
     ]);
-    this.#syncs = this.#counter('server_log_syncs_total', 'Groups of entries on its disk', [
+    this.#syncs = this.#counter('server_log_syncs_total', 'Log batches synced to disk', [
       'server',
     ]);
     this.#troubles = {
-      each: this.#counter('server_troubled_messages_total', 'Dropped or delayed on purpose', [
+      each: this.#counter('server_troubled_messages_total', 'Messages dropped or delayed by fault injection', [
         'server',
         'how',
       ]),
-      all: this.#counter('troubled_messages_total', 'Those of all servers together', ['how']),
+      all: this.#counter('troubled_messages_total', 'Messages dropped or delayed by fault injection on all servers', ['how']),
     };
     this.#figures = gauge(
       'server_machine',
-      'What the machines of a server hold, as far as it has applied',
+      "State machine statistics at the server's applied index",
       ['server', 'machine', 'figure'],
     );
     this.#jobs = new JobMetrics(this.#registry);
     this.#idempotency = {
-      keys: gauge('server_idempotency_keys', 'Idempotency keys that are remembered', ['server']),
-      bytes: gauge('server_idempotency_bytes', 'What they take', ['server']),
-      window: gauge('server_idempotency_window_seconds', 'How far back they go', ['server']),
+      keys: gauge('server_idempotency_keys', 'Idempotency keys retained', ['server']),
+      bytes: gauge('server_idempotency_bytes', 'Size of the idempotency records', ['server']),
+      window: gauge('server_idempotency_window_seconds', 'Time span covered by the idempotency records', ['server']),
     };
     this.#showNow(observed);
   }
@@ -113,20 +113,20 @@ export class GatewayMetrics {
     return counter;
   }
 
-  /** What is looked at when somebody asks. */
+  /** Registers the gateway's own metrics, which are read at each scrape. */
   #showNow({ client, watches, line, claims, turnstile }: Observed): void {
     const now = (name: string, help: string, read: () => number): void => {
       this.#registry.registerMetric(collected(`gossip_raft_${name}`, help, read));
     };
-    const pending = 'Bytes of puts that wait for their commit at this client server';
+    const pending = 'Bytes of writes awaiting commit at this gateway';
     now('pending_bytes', pending, () => client.pendingBytes);
     now('commands_sent_total', 'Writes sent to leaders', () => client.sent.commands);
-    now('command_messages_total', 'Messages that held them', () => client.sent.messages);
-    now('writes_at_once_max', 'Writes that are let in at a time', () => turnstile.limit);
-    now('writes_refused_total', 'Writes for which there was no time', () => turnstile.refusedCount);
-    now('watches', 'Watches of the cluster that all here share', () => watches.upstreamCount);
-    now('lock_waiters', 'Requests that wait for locks here', () => line.waiterCount);
-    now('job_waiters', 'Requests that wait for jobs here', () => claims.waitingCount);
+    now('command_messages_total', 'Write batches sent to leaders', () => client.sent.messages);
+    now('writes_at_once_max', 'Current limit on concurrent writes', () => turnstile.limit);
+    now('writes_refused_total', 'Writes rejected due to overload', () => turnstile.refusedCount);
+    now('watches', 'Upstream watches open from this gateway', () => watches.upstreamCount);
+    now('lock_waiters', 'Requests waiting for a lock at this gateway', () => line.waiterCount);
+    now('job_waiters', 'Requests waiting for jobs at this gateway', () => claims.waitingCount);
   }
 
   get contentType(): string {
@@ -137,7 +137,7 @@ export class GatewayMetrics {
     return this.#registry.metrics();
   }
 
-  /** A request has come, by the clock of `performance`; what is returned is told of its answer. */
+  /** Returns a callback that records a request's duration from its `performance.now()` start. */
   begin(beganAtMs: number): (answered: Pick<Exchange, 'method' | 'status'>, route: string) => void {
     return ({ method, status }, route) => {
       const labels = { method, route, status: `${Math.floor(status / 100)}xx` };
@@ -157,7 +157,7 @@ export class GatewayMetrics {
     this.#troubles.all.reset();
     this.#troubles.all.inc({ how: 'dropped' }, troubled('messagesDropped'));
     this.#troubles.all.inc({ how: 'delayed' }, troubled('messagesDelayed'));
-    // What was said of a server that is a member no more would be said for ever.
+    // Reset to drop the series of removed members.
     for (const gauge of this.#ofServers) gauge.reset();
     for (const { id: server, reachable, fact, counters, figures, ...member } of members) {
       this.#up.set({ server }, reachable ? 1 : 0);
@@ -206,6 +206,5 @@ function collected(name: string, help: string, read: () => number): Gauge | Coun
   return metric;
 }
 
-/** As metrics are written everywhere. */
 const inSnakeCase = (name: string): string =>
   name.replaceAll(/[A-Z]/g, letter => `_${letter.toLowerCase()}`);

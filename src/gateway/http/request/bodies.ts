@@ -6,40 +6,40 @@ import { requireDeliberate, requireJson } from '../guards/origin-check.ts';
 import { countObjects, type ParsedBody, parseJsonBody, requireObject } from './parse-json.ts';
 import { type BodyLimit, readBody } from './read-body.ts';
 
-/** A body, and the bytes that it was written with. */
+/** A parsed request body and its raw bytes. */
 export type Sent<Body> = { readonly value: Body; readonly bytes: Uint8Array };
 
-/** What a route takes as its body. */
+/** Reads and validates the request body of a route. */
 export type BodyRule<Body> = {
-  /** For whoever describes the interface; undefined: none, or any bytes. */
+  /** The schema, for describing the API. Undefined for an empty or raw body. */
   readonly shape: z.ZodType | undefined;
   read(ctx: Exchange, bodyMaxBytes: number): Promise<Sent<Body>>;
 };
 
 const noBytes = Buffer.alloc(0);
 
-/** A few fields are never longer, whatever the configuration allows. */
+/** The fixed limit for bodies with only a few fields, independent of `bodyMaxBytes`. */
 const smallBody: BodyLimit = {
   maxBytes: 16 * 1024,
-  hint: 'Leave away what does not belong there; docs/http.md shows every field.',
+  hint: 'Send only the fields listed in docs/reference/http-api.md.',
 };
 export const largeBody = (maxBytes: number): BodyLimit => ({
   maxBytes,
   hint: 'Send smaller batches, or raise limits.bodyMaxBytes in the configuration.',
 });
-/** The flags with which curl sends such a body. */
+/** Formats the curl flags that send `example` as JSON. */
 export const flagsOf = (example: string): string =>
   `-H 'content-type: application/json' -d '${example}'`;
 
-/** The route takes none: what is sent would be thought to mean something. */
+/** Rejects any non-empty body, because the client would assume that it had an effect. */
 export const noBody: BodyRule<undefined> = {
   shape: undefined,
   async read(ctx) {
     requireDeliberate(ctx);
     const hasBody = Number(ctx.get('Content-Length')) > 0 || ctx.get('Transfer-Encoding') !== '';
     if (!hasBody || (await isEmptyBody(ctx))) return { value: undefined, bytes: noBytes };
-    const detail = `${ctx.method} ${ctx.path} takes no body`;
-    throw new RequestProblem('badBody', detail, 'Leave it out; parameters go behind a "?".');
+    const detail = `${ctx.method} ${ctx.path} does not accept a body`;
+    throw new RequestProblem('badBody', detail, 'Omit the body and use query parameters.');
   },
 };
 
@@ -54,7 +54,7 @@ async function isEmptyBody(ctx: Exchange): Promise<boolean> {
   }
 }
 
-/** Any bytes, kept as they came. */
+/** Accepts any body and returns its bytes unchanged. */
 export const anyBytes: BodyRule<Buffer> = {
   shape: undefined,
   async read(ctx, bodyMaxBytes) {
@@ -63,7 +63,7 @@ export const anyBytes: BodyRule<Buffer> = {
   },
 };
 
-/** One JSON text of that shape. With `isLarge` it may be as large as a put. */
+/** Reads a JSON body that matches the schema. `isLarge` raises the limit to `bodyMaxBytes`. */
 export const jsonBody = <Shape extends z.ZodType>(
   shape: Shape,
   example: string,
@@ -78,7 +78,7 @@ export const jsonBody = <Shape extends z.ZodType>(
   },
 });
 
-/** The same, or nothing at all, which stands for `{}`. */
+/** Like `jsonBody`, but treats an empty body as `{}`. */
 export const optionalJsonBody = <Shape extends z.ZodType>(
   shape: Shape,
   example: string,
@@ -95,14 +95,14 @@ export const optionalJsonBody = <Shape extends z.ZodType>(
 
 export type Batch = {
   readonly count: number;
-  /** A JSON array, byte for byte as it was written. */
+  /** A JSON array with the entries exactly as the client sent them. */
   readonly data: Uint8Array;
   readonly wasMended: boolean;
 };
 
 const anyObject = z.looseObject({});
 
-/** Objects are checked by hand: they may be many, and their bytes are kept. */
+/** Reads journal entries. Skips zod because batches can be large and only the bytes are stored. */
 const batchBody = (
   shape: z.ZodType,
   example: string,

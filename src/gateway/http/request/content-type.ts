@@ -2,8 +2,8 @@ import { z } from 'zod';
 import { inHeader, isContentType, typeMaxLength } from '../../../machines/contract/input-rules.ts';
 
 /*
- * The content type of a value. It goes out in a header again: one that no header can carry would
- * make its key unreadable for ever.
+ * A value's content type is returned in a response header, so a type that is invalid in a header
+ * would make the key unreadable.
  */
 
 const unknownType = 'application/octet-stream';
@@ -11,7 +11,7 @@ const unknownType = 'application/octet-stream';
 export const contentType = z
   .string({ error: 'expected a content type, such as "text/plain"' })
   .max(typeMaxLength, { error: `expected a content type of at most ${typeMaxLength} characters` })
-  .regex(inHeader, { error: 'expected a content type as it stands in a header' });
+  .regex(inHeader, { error: 'expected a content type that is valid in an HTTP header' });
 
-/** What a value is served as. Other doors than this one may have stored what no header takes. */
+/** Returns the Content-Type to serve. An invalid type may have been stored through another API. */
 export const servedType = (type: string): string => (isContentType(type) ? type : unknownType);

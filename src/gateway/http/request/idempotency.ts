@@ -4,9 +4,9 @@ import type { Exchange } from '../exchange.ts';
 import { idempotencyKeyOf } from './parameters.ts';
 
 /**
- * The key of a write, if it has one, with what it was used for: the same request again has the
- * answer of the first one, and another one under the same key is refused. Whatever changes what
- * the request does counts; how long its client is willing to wait does not.
+ * Returns the write's idempotency key, if any, with a fingerprint of the request. A retry gets the
+ * original response, and a different request with the same key is rejected. The fingerprint covers
+ * everything that affects the write, but not the deadline.
  */
 export function idempotencyOf(
   ctx: Exchange,
@@ -15,7 +15,7 @@ export function idempotencyOf(
 ): Idempotency | undefined {
   const key = idempotencyKeyOf(ctx);
   if (key === undefined) return undefined;
-  // A key is stored together with the type of its value.
+  // Content-Type affects the write because it is stored with the value.
   const headers = [...headerNames, 'Content-Type'].map(name => ctx.get(name));
   const head = JSON.stringify([ctx.method, ctx.path, ctx.querystring, ...headers]);
   const fingerprint = createHash('sha256').update(head).update(body).digest('base64url');

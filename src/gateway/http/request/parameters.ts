@@ -7,17 +7,17 @@ import type { Exchange } from '../exchange.ts';
 
 const defaultDeadlineMs = 5000;
 const deadlineMaxMs = 60_000;
-/** How long the client is willing to wait. */
+/** The header that sets the request timeout. */
 const deadlineHeader = 'X-Deadline-Ms';
 
-/** Reads one part of a request, and checks it against a shape. */
+/** Reads one part of a request and validates it against a schema. */
 type Reader<Shape extends z.ZodObject> = (ctx: Exchange) => z.output<Shape>;
 
-/** Longer texts are read each time. */
+/** Longer strings are not cached. */
 const rememberedMaxLength = 200;
 const rememberedMax = 100;
 
-/** Clients send the same few texts again and again: each is read once, and what it means shared. */
+/** Caches parse results, because clients repeat a few strings. Requests share the results. */
 function remembering<Value>(
   textOf: (ctx: Exchange) => string,
   read: (ctx: Exchange) => Value,
@@ -37,7 +37,7 @@ function remembering<Value>(
 
 const namesOf = (shape: z.ZodObject): string[] => Object.keys(shape.shape);
 
-/** The parameters behind the question mark: each known, and given once. */
+/** Creates a query string parser that rejects unknown and repeated parameters. */
 export function queryReader<Shape extends z.ZodObject>(shape: Shape): Reader<Shape> {
   const known = namesOf(shape);
   return remembering(
@@ -52,16 +52,16 @@ function readQuery<Shape extends z.ZodObject>(
   known: readonly string[],
 ): z.output<Shape> {
   const takes =
-    known.length === 0 ? `${ctx.path} takes none` : `${ctx.path} takes ${known.join(', ')}`;
+    known.length === 0 ? `${ctx.path} accepts no parameters` : `${ctx.path} accepts ${known.join(', ')}`;
   const values: Record<string, string> = {};
   for (const [name, value] of pairsOf(ctx.querystring)) {
     if (!known.includes(name)) {
-      const detail = `there is no parameter ${JSON.stringify(name)} here`;
+      const detail = `unknown parameter ${JSON.stringify(name)}`;
       throw new RequestProblem('badParameter', detail + suggestion(name, known), `${takes}.`);
     }
     if (Object.hasOwn(values, name)) {
       const detail = `the parameter "${name}" is given more than once`;
-      throw new RequestProblem('badParameter', detail, 'Give it once.');
+      throw new RequestProblem('badParameter', detail, 'Send the parameter only once.');
     }
     values[name] = value;
   }
@@ -69,7 +69,7 @@ function readQuery<Shape extends z.ZodObject>(
     code: 'badParameter',
     placeOf: name => `the parameter "${name}"`,
     noun: 'parameter',
-    hint: `Correct it, or leave it out; ${takes}.`,
+    hint: `Correct or omit the parameter; ${takes}.`,
   });
 }
 
@@ -85,18 +85,18 @@ function pairsOf(querystring: string): [name: string, value: string][] {
 const decodedQuery = (text: string): string =>
   percentDecoded(text.replaceAll('+', ' '), () => `the query part ${JSON.stringify(text)}`);
 
-/** What was percent-encoded; bytes that are no text would otherwise become other ones. */
+/** Decodes percent-encoding. Rejects invalid UTF-8, which lenient decoding would silently alter. */
 function percentDecoded(text: string, what: () => string): string {
   if (!text.includes('%')) return text;
   try {
     return decodeURIComponent(text);
   } catch {
-    const hint = 'Encode it: %25 for a percent, the bytes of UTF-8 for everything else.';
+    const hint = 'Percent-encode the UTF-8 bytes, and write a literal % as %25.';
     throw new RequestProblem('badParameter', `${what()} is not percent-encoded UTF-8`, hint);
   }
 }
 
-/** The named parts of the path, as the router has found them in the path as it was sent. */
+/** Creates a parser for the path parameters that the router captured. */
 export function paramsReader<Shape extends z.ZodObject>(shape: Shape): Reader<Shape> {
   const names = namesOf(shape);
   if (names.length === 0) {
@@ -118,7 +118,7 @@ export function paramsReader<Shape extends z.ZodObject>(shape: Shape): Reader<Sh
   };
 }
 
-/** A header as people write it, and as Node.js keeps it. */
+/** A header's display name and its lowercase key in `req.headers`. */
 type Header = { readonly name: string; readonly key: string };
 const headerOf = (name: string): Header => ({ name, key: name.toLowerCase() });
 const isGiven = (ctx: Exchange, { key }: Header): boolean => (ctx.req.headers[key] ?? '') !== '';
@@ -126,7 +126,7 @@ const isGiven = (ctx: Exchange, { key }: Header): boolean => (ctx.req.headers[ke
 export const idempotencyHeader = 'Idempotency-Key';
 const idempotencyKeyMaxLength = 200;
 
-/** Headers that change what a write does: where one means nothing, it promises what is not kept. */
+/** Headers that request a guarantee for a write. They must never be silently ignored. */
 const promisingHeaders = [
   'If-Match',
   'If-None-Match',
@@ -135,7 +135,7 @@ const promisingHeaders = [
   'X-Fencing-Token',
 ].map(headerOf);
 
-/** The headers that mean something to the route; others that promise something are refused. */
+/** Creates a header parser. On writes, it rejects guarantee headers the route does not support. */
 export function headersReader<Shape extends z.ZodObject>(
   shape: Shape,
   { takesIdempotencyKey }: { readonly takesIdempotencyKey: boolean },
@@ -160,10 +160,10 @@ function headerPicker<Shape extends z.ZodObject>(shape: Shape): Reader<Shape> {
       code: 'badParameter',
       placeOf: name => `the header ${name}`,
       noun: 'header',
-      hint: 'Correct it, or leave it out; docs/http.md shows every header.',
+      hint: 'Correct or omit the header. See docs/reference/http-api.md.',
     });
   };
-  /** Most requests give none, which always means the same. */
+  /** The cached result for the common case that none of the headers is present. */
   let ofNone: z.output<Shape> | undefined;
   return ctx => {
     if (headers.some(header => isGiven(ctx, header))) return read(ctx);
@@ -172,11 +172,11 @@ function headerPicker<Shape extends z.ZodObject>(shape: Shape): Reader<Shape> {
   };
 }
 
-/** An empty key, say: whoever sends it relies on it. */
+/** Rejects an empty guarantee header, because the client would wrongly rely on it. */
 function refuseEmpty(ctx: Exchange): void {
   const name = promisingHeaders.find(({ key }) => ctx.req.headers[key] === '')?.name;
   if (name === undefined) return;
-  throw new RequestProblem('badParameter', `the header ${name} is empty`, 'Leave it out.');
+  throw new RequestProblem('badParameter', `the header ${name} is empty`, 'Set a value or omit the header.');
 }
 
 function refuseAny(ctx: Exchange, headers: readonly Header[]): void {
@@ -184,9 +184,9 @@ function refuseAny(ctx: Exchange, headers: readonly Header[]): void {
   if (name === undefined) return;
   const hint =
     name === idempotencyHeader
-      ? 'Leave it out: this can be repeated as it is.'
-      : `Leave it out; ${ctx.path} takes no such condition.`;
-  throw new RequestProblem('badParameter', `the header ${name} has no effect here`, hint);
+      ? 'Omit the header; this request is safe to retry without it.'
+      : `Omit the header; ${ctx.path} does not support this condition.`;
+  throw new RequestProblem('badParameter', `the header ${name} has no effect on this endpoint`, hint);
 }
 
 const pickIdempotencyKey = headerPicker(
@@ -200,7 +200,7 @@ const pickIdempotencyKey = headerPicker(
   }),
 );
 
-/** The client's own name for the request, so that asking twice writes once. */
+/** Returns the Idempotency-Key header, which deduplicates retries of a write. */
 export const idempotencyKeyOf = (ctx: Exchange): string | undefined =>
   pickIdempotencyKey(ctx)[idempotencyHeader];
 
@@ -210,7 +210,7 @@ const pickDeadline = headerPicker(
   }),
 );
 
-/** How long the request may take. */
+/** Returns the request timeout from X-Deadline-Ms, or the default. */
 export const deadlineMsOf = remembering(
   ctx => ctx.get(deadlineHeader),
   ctx => pickDeadline(ctx)[deadlineHeader],

@@ -9,19 +9,19 @@ const closeBrace = 0x7d;
 const closeBracket = 0x5d;
 const quote = 0x22;
 
-/** A JSON text that is good for the log: its bytes, and what they say. */
+/** A valid JSON body: the bytes to store and the parsed value. */
 export type ParsedBody = {
   readonly bytes: Uint8Array;
   readonly value: unknown;
-  /** It had trailing commas; they are not in `bytes`. */
+  /** True if trailing commas were removed from `bytes`. */
   readonly wasMended: boolean;
 };
 
-/** Parses a body. Strict JSON keeps its very bytes; trailing commas are forgiven. */
+/** Parses a JSON body. Valid JSON keeps its exact bytes; trailing commas are removed. */
 export function parseJsonBody(body: Uint8Array): ParsedBody {
   const text = decode(body);
   if (text.trim() === '') {
-    throw new RequestProblem('badJson', 'the body is empty', 'Send a JSON text.');
+    throw new RequestProblem('badJson', 'the body is empty', 'Send a JSON body.');
   }
   refuseDepth(body);
   try {
@@ -48,22 +48,22 @@ function withoutTrailingCommas(text: string, strictError: Error): ParsedBody {
       return { bytes: Buffer.from(mended), value: JSON.parse(mended), wasMended: true };
     }
   } catch {
-    // The first error is the one that tells the person where to look.
+    // Report the first error, because its position refers to the text that the client sent.
   }
   throw new RequestProblem(
     'badJson',
     `the body is not JSON: ${strictError.message}`,
-    'Check it with a JSON tool; only trailing commas are forgiven.',
+    'Fix the JSON syntax. Trailing commas are the only extension accepted.',
   );
 }
 
-/* Kinds of tokens of the scanner; its own enum cannot be imported under isolatedModules. */
+/* The scanner's token kinds. Its const enum cannot be imported under isolatedModules. */
 const closing: ReadonlySet<number> = new Set([2, 4]);
 const commaToken = 5;
 const trivia: ReadonlySet<number> = new Set([12, 13, 14, 15]);
 const endToken = 17;
 
-/** The text without commas that stand before a closing bracket; undefined when it has none. */
+/** Removes commas before closing brackets. Returns undefined if there are none. */
 function dropTrailingCommas(text: string): string | undefined {
   const scanner = createScanner(text, false);
   let result = '';
@@ -88,7 +88,7 @@ function dropTrailingCommas(text: string): string | undefined {
   return dropped === 0 ? undefined : result + pending;
 }
 
-/** Deep nesting costs every reader of the entry, for ever; no person writes it. */
+/** Rejects deeply nested JSON, which would burden every future reader of the entry. */
 function refuseDepth(body: Uint8Array): void {
   let depth = 0;
   for (let place = 0; place < body.length; place += 1) {
@@ -111,14 +111,14 @@ const kindOf = (value: unknown): string => {
   return typeof value === 'object' ? 'an object' : `a ${typeof value}`;
 };
 
-/** How many objects the array holds. */
+/** Returns the length of a non-empty array of objects. Throws for any other value. */
 export function countObjects(value: unknown): number {
   const hint = 'Send a JSON array of objects, for example [{"hello":"world"}].';
   if (!Array.isArray(value)) {
     throw new RequestProblem('wrongShape', `expected an array, got ${kindOf(value)}`, hint);
   }
   if (value.length === 0) {
-    throw new RequestProblem('wrongShape', 'the array is empty; there is nothing to put', hint);
+    throw new RequestProblem('wrongShape', 'the array is empty; send at least one object', hint);
   }
   const place = value.findIndex(element => !isObject(element));
   if (place >= 0) {

@@ -7,19 +7,19 @@ import { ClusterError } from '../../../common/errors/cluster-error.ts';
 import type { Exchange } from '../exchange.ts';
 import { type GatewayState, leftMs } from '../request-state.ts';
 
-/** How much more than the limit is read from a client that has sent too much. */
+/** After an error, at most this multiple of the body limit is read and discarded. */
 const discardFactor = 8;
 
 export type BodyLimit = {
   readonly maxBytes: number;
-  /** What to do about a larger one. */
+  /** The hint to send when the body is too large. */
   readonly hint: string;
 };
 
 /**
- * The bytes of a request's body, unpacked when it is gzip. The limit holds before and after: a
- * small body that unpacks to a large one is stopped on the way. So is one that comes too slowly,
- * or for which there is no room beside all others.
+ * Reads the request body and decompresses gzip. The size limit also applies to the decompressed
+ * bytes, which stops gzip bombs. Rejects if the deadline passes or the concurrency limiter's byte
+ * limit is exceeded.
  */
 export async function readBody(ctx: Exchange, limit: BodyLimit): Promise<Buffer> {
   const { req: request, state } = ctx;
@@ -28,8 +28,8 @@ export async function readBody(ctx: Exchange, limit: BodyLimit): Promise<Buffer>
   if (encoding !== 'identity' && encoding !== 'gzip') {
     throw new RequestProblem(
       'wrongContentType',
-      `the content encoding "${encoding}" is not understood`,
-      'Send the body as it is, or with Content-Encoding: gzip.',
+      `the content encoding "${encoding}" is not supported`,
+      'Send the body uncompressed, or with Content-Encoding: gzip.',
     );
   }
   const isGzip = encoding === 'gzip';
@@ -44,7 +44,7 @@ export async function readBody(ctx: Exchange, limit: BodyLimit): Promise<Buffer>
   }
 }
 
-/** Most bodies have come whole with their heads: for them nothing has to be waited for. */
+/** Returns the body synchronously if it is already fully buffered, which is the common case. */
 function takeAll(
   request: IncomingMessage,
   { visit }: GatewayState,
@@ -58,8 +58,8 @@ function takeAll(
 }
 
 /**
- * Reads on without keeping anything: a connection that is closed on a client that still sends is
- * reset, and the client never sees the answer. Who sends on and on is cut off.
+ * Discards the rest of the body. Closing while the client is still sending would reset the
+ * connection and lose the error response. Disconnects after `limitBytes`.
  */
 function discardRest(request: IncomingMessage, limitBytes: number): void {
   let bytes = 0;
@@ -75,7 +75,7 @@ async function readWhole(
   state: GatewayState,
   options: { readonly limit: number; readonly length?: string | null },
 ): Promise<Buffer> {
-  // Whoever reads hears of it as of a broken connection; when nobody does any more, nobody minds.
+  // An error event aborts raw-body. The no-op listener covers errors after raw-body has detached.
   const stop = (error: Error): unknown => stream.emit('error', error);
   const ignore = (): void => undefined;
   const count = ({ length }: Buffer): void => {
@@ -94,8 +94,8 @@ async function readWhole(
 
 const lateBody = new RequestProblem(
   'requestTimeout',
-  'the body did not arrive whole before the deadline of the request',
-  'Send it faster, or allow more time with X-Deadline-Ms.',
+  'the request deadline passed before the complete body arrived',
+  'Send the body faster, or allow more time with X-Deadline-Ms.',
 );
 
 async function unpack(
@@ -103,7 +103,7 @@ async function unpack(
   state: GatewayState,
   limitBytes: number,
 ): Promise<Buffer> {
-  // Nothing of it would ever come, not even its end.
+  // A destroyed stream emits no more events, so the pipe would never finish.
   if (request.destroyed) throw new Error('aborted');
   const gunzip = createGunzip();
   request.on('error', error => gunzip.destroy(error));
@@ -124,7 +124,7 @@ function bodyProblem(error: unknown, { maxBytes, hint }: BodyLimit): Error {
   const isBrokenGzip = code?.startsWith('Z_') === true;
   return new RequestProblem(
     'badBody',
-    isBrokenGzip ? 'the body is not sound gzip' : `the body did not arrive whole (${message})`,
+    isBrokenGzip ? 'the body is not valid gzip' : `the body is incomplete (${message})`,
     'Send the whole body again.',
   );
 }
