@@ -7,7 +7,7 @@ import { parseConfiguration } from '../../src/config/cluster-configuration.ts';
 import { runGateway } from '../../src/gateway/run-gateway.ts';
 import { TestCluster } from '../fixtures/test-cluster.ts';
 
-/* A real client server before a real cluster of one server: what is refused must not be stored. */
+/* Sends invalid input through a real gateway to a one-server cluster, which must not store it. */
 
 type Sent = {
   readonly method?: string;
@@ -58,10 +58,10 @@ const refused: readonly (readonly [string, Sent, number, string, RegExp])[] = [
   ['an object', { body: '{"a":1}' }, 422, 'wrongShape', /expected an array, got an object/],
   ['a number', { body: '5' }, 422, 'wrongShape', /expected an array/],
   ['an empty array', { body: '[]' }, 422, 'wrongShape', /empty/],
-  ['a number within', { body: '[{}, 7]' }, 422, 'wrongShape', /element 1 .* is a number/],
-  ['null within', { body: '[null]' }, 422, 'wrongShape', /element 0 .* is null/],
-  ['an array within', { body: '[{}, {}, []]' }, 422, 'wrongShape', /element 2 .* is an array/],
-  ['an array for one', { path: '/put_key', body: '[{}]' }, 422, 'wrongShape', /one object/],
+  ['a number element', { body: '[{}, 7]' }, 422, 'wrongShape', /element 1 .* is a number/],
+  ['a null element', { body: '[null]' }, 422, 'wrongShape', /element 0 .* is null/],
+  ['an array element', { body: '[{}, {}, []]' }, 422, 'wrongShape', /element 2 .* is an array/],
+  ['an array for /put_key', { path: '/put_key', body: '[{}]' }, 422, 'wrongShape', /one object/],
   [
     'no content type from a browser',
     { headers: { 'sec-fetch-site': 'same-origin' }, body: '[{}]' },
@@ -85,7 +85,7 @@ const refused: readonly (readonly [string, Sent, number, string, RegExp])[] = [
   ['broken UTF-8', { body: new Uint8Array([0x5b, 0xff, 0x5d]) }, 400, 'badBody', /UTF-8/],
   ['deep nesting', { body: nested(5000) }, 422, 'wrongShape', /deeper than 100/],
   [
-    'a large body',
+    'an oversized body',
     { body: `[{"a":"${'x'.repeat(9 * 1024 * 1024)}"}]` },
     413,
     'tooLarge',
@@ -93,44 +93,44 @@ const refused: readonly (readonly [string, Sent, number, string, RegExp])[] = [
   ],
   ['broken gzip', { headers: gzip, body: 'no gzip' }, 400, 'badBody', /gzip/],
   [
-    'a bomb',
+    'a gzip bomb',
     { headers: gzip, body: gzipSync(Buffer.alloc(64 * 1024 * 1024, 32)) },
     413,
     'tooLarge',
     /8388608/,
   ],
   [
-    'another encoding',
+    'an unsupported encoding',
     { headers: { ...json, 'content-encoding': 'br' }, body: '[{}]' },
     415,
     'wrongContentType',
     /"br"/,
   ],
   ['an unknown path', { path: '/put_some', body: '[{}]' }, 404, 'notFound', /put_some/],
-  ['another method', { method: 'GET' }, 405, 'methodNotAllowed', /does not take GET/],
+  ['an unsupported method', { method: 'GET' }, 405, 'methodNotAllowed', /does not take GET/],
   [
-    'a long key',
+    'an overlong idempotency key',
     { headers: { ...json, 'idempotency-key': 'x'.repeat(300) }, body: '[{}]' },
     400,
     'badParameter',
     /longer than 200/,
   ],
   [
-    'a wrong deadline',
+    'an invalid deadline',
     { headers: { ...json, 'x-deadline-ms': 'soon' }, body: '[{}]' },
     400,
     'badParameter',
     /x-deadline-ms/i,
   ],
   [
-    'a wrong number',
+    'an out-of-range number',
     { method: 'GET', path: '/v1/entries?from=0' },
     400,
     'badParameter',
     /from.*1 to/,
   ],
   [
-    'a wrong limit',
+    'an invalid limit',
     { method: 'GET', path: '/v1/entries?limit=many' },
     400,
     'badParameter',
@@ -146,7 +146,7 @@ const refused: readonly (readonly [string, Sent, number, string, RegExp])[] = [
   ['no server', { method: 'GET', path: '/v1/gossip' }, 400, 'badParameter', /server.*missing/],
 ];
 
-test('whatever is wrong gets one clear sentence, and nothing of it is stored', async t => {
+test('invalid requests get a descriptive error and store nothing', async t => {
   const cluster = await TestCluster.start(t, { count: 1 });
   for (const [what, sent, status, code, detail] of refused) {
     const reply = await send(cluster.clientPort, sent);
@@ -164,7 +164,7 @@ test('whatever is wrong gets one clear sentence, and nothing of it is stored', a
   t.deepEqual(await cluster.entries(), []);
 });
 
-test('what is odd but right is stored as it was written', async t => {
+test('unusual JSON is stored byte for byte, apart from trailing commas', async t => {
   const cluster = await TestCluster.start(t, { count: 1 });
   const bodies: readonly Sent[] = [
     { body: '[{"big":12345678901234567890, "x" : 1e400}]' },
@@ -179,7 +179,7 @@ test('what is odd but right is stored as it was written', async t => {
     t.is((await send(cluster.clientPort, sent)).status, 200, String(sent.body));
   const response = await fetch(`${cluster.url}/v1/entries`);
   t.is(
-    // A machine that is busy with something else may hold an election in between.
+    // Ignore the term, because an election can happen on a busy machine.
     (await response.text()).replaceAll(/"term":\d+/g, '"term":1'),
     '{"entries":[' +
       [
@@ -198,7 +198,7 @@ test('what is odd but right is stored as it was written', async t => {
   t.is(({} as { admin?: boolean }).admin, undefined);
 });
 
-test('pages, single servers, gossip, metrics', async t => {
+test('the gateway serves entry pages, local reads, gossip, batch status and metrics', async t => {
   const cluster = await TestCluster.start(t, { count: 1 });
   await cluster.put(Array.from({ length: 250 }, (_, place) => ({ place })));
   const page = await cluster.get<{ entries: { seq: number }[]; next: number }>(
@@ -214,7 +214,7 @@ test('pages, single servers, gossip, metrics', async t => {
   const batch = await cluster.get('/v1/batches/unknown');
   t.is(batch.status, 404);
   t.like(batch.body, { code: 'batchNotFound', state: 'not found', batch: 'unknown' });
-  t.like(batch.body, { outcome: 'unknown' }, 'it may yet be committed');
+  t.like(batch.body, { outcome: 'unknown' }, 'the batch may still commit');
   t.regex(batch.headers.get('content-type') ?? '', /^application\/problem\+json/);
   const metrics = await (await fetch(`${cluster.url}/metrics`)).text();
   t.regex(metrics, /^gossip_raft_health 2$/m);
@@ -225,7 +225,7 @@ test('pages, single servers, gossip, metrics', async t => {
   );
 });
 
-test('no server at all: 503 within the deadline, with a hint', async t => {
+test('requests return 503 when no server is reachable', async t => {
   const parsed = parseConfiguration({ nodes: { n0: { host: 'localhost', port: 1 } } });
   if (parsed.type === 'invalid') throw new Error(parsed.problem);
   const gateway = await runGateway({
@@ -256,7 +256,7 @@ test('no server at all: 503 within the deadline, with a hint', async t => {
   t.is((await send(gateway.port, { method: 'GET', path: '/readyz' })).status, 503);
 });
 
-test('servers of another cluster: 502, and which cluster they are of', async t => {
+test('requests return 502 with the cluster name when the servers belong to another cluster', async t => {
   const cluster = await TestCluster.start(t, { count: 1 });
   const text = readFileSync(join(cluster.folder, 'n0.json'), 'utf8');
   const parsed = parseConfiguration({ ...JSON.parse(text), clusterName: 'another' });

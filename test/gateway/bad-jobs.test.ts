@@ -2,7 +2,7 @@ import test from 'ava';
 import type { Asked } from '../fixtures/without-socket.ts';
 import { bodyMaxBytes, JobsApp } from './jobs-app.ts';
 
-/* What hasty and hostile people send about jobs: one clear problem each, and nothing is changed. */
+/* Invalid job requests must return a descriptive error and change nothing. */
 
 type Bad = readonly [what: string, asked: Partial<Asked>, answer: string, detail: RegExp];
 
@@ -21,17 +21,17 @@ const get = (path: string): Partial<Asked> => ({ method: 'GET', path });
 const deep = '['.repeat(100_000) + ']'.repeat(100_000);
 
 const added: readonly Bad[] = [
-  ['a priority that is no number', text('{"payload":1,"priority":NaN}'), '400 badJson', /not JSON/],
-  ['a priority in words', job({ priority: 'high' }), '422 wrongShape', /"priority".*0 to 1000/],
+  ['a NaN priority', text('{"payload":1,"priority":NaN}'), '400 badJson', /not JSON/],
+  ['a string priority', job({ priority: 'high' }), '422 wrongShape', /"priority".*0 to 1000/],
   ['a priority below 0', job({ priority: -1 }), '422 wrongShape', /"priority" is -1/],
   ['a priority above 1000', job({ priority: 1001 }), '422 wrongShape', /"priority" is 1001/],
-  ['half a priority', job({ priority: 0.5 }), '422 wrongShape', /whole number/],
+  ['a fractional priority', job({ priority: 0.5 }), '422 wrongShape', /whole number/],
   ['a delay of -1', job({ delayMs: -1 }), '422 wrongShape', /"delayMs" is -1/],
   ['a delay beyond a year', job({ delayMs: year + 1 }), '422 wrongShape', /to 31622400000/],
-  ['a date that is none', job({ runAt: 'tomorrow' }), '422 wrongShape', /"runAt".*its zone/],
-  ['a date that never comes', job({ runAt: '2027-02-31T25:00:00Z' }), '422 wrongShape', /"runAt"/],
+  ['an unparsable date', job({ runAt: 'tomorrow' }), '422 wrongShape', /"runAt".*its zone/],
+  ['an impossible date', job({ runAt: '2027-02-31T25:00:00Z' }), '422 wrongShape', /"runAt"/],
   ['a date without a zone', job({ runAt: '2027-01-31T08:00:00' }), '422 wrongShape', /its zone/],
-  ['a date beyond all calendars', job({ runAt: 1e300 }), '422 wrongShape', /"runAt"/],
+  ['an out-of-range date', job({ runAt: 1e300 }), '422 wrongShape', /"runAt"/],
   [
     'a delay and a date',
     job({ delayMs: 1, runAt: 5 }),
@@ -39,7 +39,7 @@ const added: readonly Bad[] = [
     /"runAt".*"delayMs" is given/,
   ],
   ['no payload', { body: { queue: 'mail' } }, '422 wrongShape', /"payload" is missing/],
-  ['a payload of no bytes', text('{"payload":}'), '400 badJson', /not JSON/],
+  ['a payload without a value', text('{"payload":}'), '400 badJson', /not JSON/],
   ['no body', text(''), '400 badJson', /empty/],
   ['a large payload', job({ payload: 'x'.repeat(2 ** 20) }), '413 tooLarge', /1048578.*1048576/],
   ['a large body', job({ payload: 'x'.repeat(bodyMaxBytes) }), '413 tooLarge', /4194304/],
@@ -56,26 +56,26 @@ const added: readonly Bad[] = [
     '415 wrongContentType',
     /not JSON/,
   ],
-  ['no attempt', job({ maxAttempts: 0 }), '422 wrongShape', /"maxAttempts" is 0/],
-  ['a lease of nothing', job({ leaseMs: 0 }), '422 wrongShape', /"leaseMs" is 0/],
-  ['an unknown pause', job({ backoff: { kind: 'linear' } }), '422 wrongShape', /"backoff.kind"/],
+  ['zero attempts', job({ maxAttempts: 0 }), '422 wrongShape', /"maxAttempts" is 0/],
+  ['a zero lease', job({ leaseMs: 0 }), '422 wrongShape', /"leaseMs" is 0/],
+  ['an unknown backoff', job({ backoff: { kind: 'linear' } }), '422 wrongShape', /"backoff.kind"/],
   [
-    'pauses that shrink',
+    'a maximum backoff below the initial delay',
     job({ backoff: { ms: 10, maxMs: 5 } }),
     '422 wrongShape',
     /"backoff.maxMs" is 5, which is less/,
   ],
   ['a misspelt field', job({ prority: 1 }), '422 wrongShape', /did you mean "priority"/],
   ['a group without a name', job({ group: '' }), '422 wrongShape', /"group" is empty/],
-  ['one that waits for nobody', job({ after: ['nobody'] }), '409 parentNotFound', /^it waits/],
+  ['an unknown parent', job({ after: ['nobody'] }), '409 parentNotFound', /^it waits/],
   [
-    'one that waits for itself',
+    'a job that depends on itself',
     job({ id: 'me', after: ['me'] }),
     '409 parentNotFound',
     /^it waits/,
   ],
   [
-    'one among many that waits for a later one',
+    'a parent later in the batch',
     {
       body: [
         { payload: 1, after: ['b'] },
@@ -86,36 +86,36 @@ const added: readonly Bad[] = [
     /^job 0 /,
   ],
   [
-    'one that waits for too many',
+    'too many parents',
     job({ after: Array.from({ length: 1001 }, () => 'kept') }),
     '422 wrongShape',
     /at most 1000 ids/,
   ],
   [
-    'one that waits for others and a date',
+    'both parents and a date',
     job({ after: ['kept'], runAt: 5 }),
     '422 wrongShape',
     /"after".*a delay or a date/,
   ],
-  ['a fate without jobs before', job({ ifDead: 'run' }), '422 wrongShape', /"ifDead"/],
+  ['ifDead without parents', job({ ifDead: 'run' }), '422 wrongShape', /"ifDead"/],
   ['a slash in an id', job({ id: 'a/b' }), '422 wrongShape', /"id".*slash/],
-  ['an id that leads upwards', job({ id: '..' }), '422 wrongShape', /"id"/],
+  ['a dot segment as the id', job({ id: '..' }), '422 wrongShape', /"id"/],
   ['a line break in an id', job({ id: 'a\nb' }), '422 wrongShape', /control character/],
   ['a long id', job({ id: long }), '422 wrongShape', /at most 128 bytes/],
-  ['an id of the cluster', job({ id: 'j-17' }), '422 reservedId', /only the cluster/],
-  ['an id that is a path', job({ id: 'events' }), '422 reservedId', /only the cluster/],
-  ['half a character', job({ id: '\ud800' }), '422 wrongShape', /half a character/],
+  ['an id in the generated format', job({ id: 'j-17' }), '422 reservedId', /only the cluster/],
+  ['an id that is a route', job({ id: 'events' }), '422 reservedId', /only the cluster/],
+  ['an unpaired surrogate', job({ id: '\ud800' }), '422 wrongShape', /half a character/],
   ['an empty queue name', job({ queue: '' }), '422 wrongShape', /"queue" is empty/],
   ['a slash in a queue', job({ queue: 'a/b' }), '422 wrongShape', /"queue".*slash/],
-  ['a prototype', job({ queue: '__proto__' }), '422 wrongShape', /"queue"/],
+  ['a queue named __proto__', job({ queue: '__proto__' }), '422 wrongShape', /"queue"/],
   [
-    'a field that is a prototype',
+    'a field named __proto__',
     text('{"payload":1,"__proto__":1}'),
     '422 wrongShape',
     /__proto__/,
   ],
   ['a long queue name', job({ queue: long }), '422 wrongShape', /at most 100 bytes/],
-  ['no job in an array', text('[]'), '422 wrongShape', /empty/],
+  ['an empty array', text('[]'), '422 wrongShape', /empty/],
   ['a number', text('5'), '422 wrongShape', /the body is 5/],
   ['null in an array', text('[{"payload":1},null]'), '422 wrongShape', /^job 1 \(counted from 0\)/],
   [
@@ -141,20 +141,20 @@ const added: readonly Bad[] = [
 ];
 
 const worked: readonly Bad[] = [
-  ['a claim of nobody', post('claim', { queues: ['a'] }), '422 wrongShape', /"worker" is missing/],
-  ['a claim of no job', claim({ max: 0 }), '422 wrongShape', /"max" is 0.*1 to 1000/],
+  ['no worker name', post('claim', { queues: ['a'] }), '422 wrongShape', /"worker" is missing/],
+  ['a claim of 0 jobs', claim({ max: 0 }), '422 wrongShape', /"max" is 0.*1 to 1000/],
   ['a claim of 1,001 jobs', claim({ max: 1001 }), '422 wrongShape', /"max" is 1001/],
-  ['a claim from nowhere', claim({ queues: [] }), '422 wrongShape', /"queues".*empty/],
+  ['a claim without queues', claim({ queues: [] }), '422 wrongShape', /"queues".*empty/],
   ['a wait of -1', claim({ waitMs: -1 }), '422 wrongShape', /"waitMs" is -1/],
-  ['a wait without end', claim({ waitMs: 60_001 }), '422 wrongShape', /"waitMs".*60000/],
-  ['a token that is a text', post('kept/complete', { token: '7' }), '422 wrongShape', /"token"/],
+  ['a wait over the limit', claim({ waitMs: 60_001 }), '422 wrongShape', /"waitMs".*60000/],
+  ['a string token', post('kept/complete', { token: '7' }), '422 wrongShape', /"token"/],
   ['a token of 2^53', post('kept/complete', { token: 2 ** 53 }), '422 wrongShape', /"token"/],
   ['a token of another job', post('kept/complete', { token: 1 }), '409 staleToken', /"kept"/],
   ['no token', post('kept/heartbeat', {}), '422 wrongShape', /"token" is missing/],
-  ['a failure without a word', post('kept/fail', { token: 1 }), '422 wrongShape', /"error"/],
-  ['a long failure', post('kept/fail', { token: 1, error: long }), '422 wrongShape', /4096 bytes/],
+  ['a failure without an error', post('kept/fail', { token: 1 }), '422 wrongShape', /"error"/],
+  ['a long error', post('kept/fail', { token: 1, error: long }), '422 wrongShape', /4096 bytes/],
   [
-    'a pause before nothing',
+    'a retry delay without a retry',
     post('kept/fail', { token: 1, error: 'no', retry: false, delayMs: 5 }),
     '422 wrongShape',
     /"delayMs".*"retry" is false/,
@@ -166,27 +166,27 @@ const worked: readonly Bad[] = [
     /"result" has 70002 bytes, more than 65536/,
   ],
   ['an unknown job', post('nobody/complete', { token: 1 }), '404 jobNotFound', /"nobody"/],
-  ['an unknown job to look at', get('/v1/jobs/nobody'), '404 jobNotFound', /"nobody"/],
-  ['a job that leads upwards', get('/v1/jobs/%2e%2e%2f'), '404 jobNotFound', /"..\/"/],
-  ['a job of broken bytes', get('/v1/jobs/%ff'), '400 badParameter', /UTF-8/],
+  ['reading an unknown job', get('/v1/jobs/nobody'), '404 jobNotFound', /"nobody"/],
+  ['path traversal in the id', get('/v1/jobs/%2e%2e%2f'), '404 jobNotFound', /"..\/"/],
+  ['invalid UTF-8 in the id', get('/v1/jobs/%ff'), '400 badParameter', /UTF-8/],
   [
-    'a job that waits no more',
+    'promoting a ready job',
     { method: 'POST', path: '/v1/jobs/kept/promote' },
     '409 wrongState',
     /ready/,
   ],
-  ['a state that is none', get('/v1/jobs?state=lost'), '400 badParameter', /"state"/],
-  ['a made-up cursor', get('/v1/jobs?cursor=1.x'), '400 badParameter', /"cursor"/],
-  ['a wait in words', get('/v1/jobs/kept?wait=long'), '400 badParameter', /"wait"/],
-  ['a place in words', get('/v1/jobs/events?after=now'), '400 badParameter', /"after"/],
+  ['an unknown state', get('/v1/jobs?state=lost'), '400 badParameter', /"state"/],
+  ['an invalid cursor', get('/v1/jobs?cursor=1.x'), '400 badParameter', /"cursor"/],
+  ['a non-numeric wait', get('/v1/jobs/kept?wait=long'), '400 badParameter', /"wait"/],
+  ['a non-numeric revision', get('/v1/jobs/events?after=now'), '400 badParameter', /"after"/],
   [
-    'an unknown word',
+    'an unknown action',
     post('settle', { jobs: [{ id: 'kept', token: 1, action: 'finish' }] }),
     '422 wrongShape',
     /"jobs.0.action" is "finish"/,
   ],
   [
-    'a bad word among many',
+    'one invalid action in a batch',
     post('settle', {
       jobs: [
         { id: 'kept', token: 1, action: 'release' },
@@ -197,7 +197,7 @@ const worked: readonly Bad[] = [
     /"jobs.1.id" is missing/,
   ],
   [
-    'steering what cannot be',
+    'a bulk retry of completed jobs',
     post('bulk', { action: 'retry', queue: 'a', state: 'done' }),
     '422 wrongShape',
     /"state" is "done".*dead, cancelled, expired/,
@@ -218,27 +218,27 @@ const plan = (fields: object, id = 'nightly'): Partial<Asked> => ({
 const planned: readonly Bad[] = [
   ['no setting', set({}), '422 wrongShape', /the body/],
   ['an unknown setting', set({ pause: true }), '422 wrongShape', /did you mean "paused"/],
-  ['half a pause', set({ paused: 'yes' }), '422 wrongShape', /true or false/],
-  ['no slot', set({ concurrency: 0 }), '422 wrongShape', /"concurrency" is 0/],
-  ['a rate in no time', set({ rate: { count: 5 } }), '422 wrongShape', /"rate.perMs" is missing/],
-  ['a rate of nothing', set({ rate: { count: 0, perMs: 5 } }), '422 wrongShape', /"rate.count"/],
-  ['a default that is none', set({ defaults: { id: 'x' } }), '422 wrongShape', /field "id"/],
-  ['keeping all', set({ keep: { done: 1e9 } }), '422 wrongShape', /"keep.done".*1000000/],
+  ['a non-boolean paused', set({ paused: 'yes' }), '422 wrongShape', /true or false/],
+  ['zero concurrency', set({ concurrency: 0 }), '422 wrongShape', /"concurrency" is 0/],
+  ['no rate period', set({ rate: { count: 5 } }), '422 wrongShape', /"rate.perMs" is missing/],
+  ['a zero rate', set({ rate: { count: 0, perMs: 5 } }), '422 wrongShape', /"rate.count"/],
+  ['an unknown default', set({ defaults: { id: 'x' } }), '422 wrongShape', /field "id"/],
+  ['excessive retention', set({ keep: { done: 1e9 } }), '422 wrongShape', /"keep.done".*1000000/],
   [
-    'a queue that leads upwards',
+    'a dot segment as the queue',
     set({ paused: true }, '%2e%2e'),
     '400 badParameter',
     /the queue in the path/,
   ],
-  ['a pattern that is none', plan({ cron: 'daily' }), '422 wrongShape', /"cron" is "daily"/],
+  ['an invalid cron pattern', plan({ cron: 'daily' }), '422 wrongShape', /"cron" is "daily"/],
   ['minute 61', plan({ cron: '61 * * * *' }), '422 wrongShape', /"cron"/],
-  ['a day that never comes', plan({ cron: '0 0 30 2 *' }), '422 wrongShape', /comes again/],
-  ['a moment of reading', plan({ cron: '? * * * *' }), '422 wrongShape', /"cron"/],
-  ['a zone on Mars', plan({ timezone: 'Mars/Base' }), '422 wrongShape', /"timezone".*Europe/],
-  ['a pattern and a span', plan({ everyMs: 5000 }), '422 wrongShape', /either "cron" or "everyMs"/],
-  ['no time', plan({ cron: undefined }), '422 wrongShape', /either "cron" or "everyMs"/],
+  ['February 30', plan({ cron: '0 0 30 2 *' }), '422 wrongShape', /comes again/],
+  ['a ? in the cron pattern', plan({ cron: '? * * * *' }), '422 wrongShape', /"cron"/],
+  ['an unknown time zone', plan({ timezone: 'Mars/Base' }), '422 wrongShape', /"timezone".*Europe/],
+  ['cron and everyMs', plan({ everyMs: 5000 }), '422 wrongShape', /either "cron" or "everyMs"/],
+  ['no cron or everyMs', plan({ cron: undefined }), '422 wrongShape', /either "cron" or "everyMs"/],
   [
-    'a thousand times a second',
+    'an interval below the minimum',
     plan({ cron: undefined, everyMs: 1 }),
     '422 wrongShape',
     /"everyMs" is 1.*1000/,
@@ -254,7 +254,7 @@ const planned: readonly Bad[] = [
 
 const tables = { 'Adding jobs': added, Working: worked, 'Queues and schedules': planned };
 for (const [what, table] of Object.entries(tables)) {
-  test(`${what}: whatever is wrong gets one clear sentence, and changes nothing`, async t => {
+  test(`${what}: invalid requests get a descriptive error and change nothing`, async t => {
     const app = new JobsApp();
     await app.post('/v1/jobs', { id: 'kept', payload: 1 });
     const all = async () => (await app.get('/v1/jobs')).text + (await app.get('/v1/queues')).text;
@@ -271,7 +271,7 @@ for (const [what, table] of Object.entries(tables)) {
   });
 }
 
-test('what is odd but right is taken', async t => {
+test('a job may have a date before 1970, a non-ASCII ID and a null payload', async t => {
   const app = new JobsApp();
   const past = { runAt: '1960-01-01T00:00:00+01:00' };
   t.like(await app.ask({ method: 'POST', path: '/v1/jobs', ...job(past) }), {

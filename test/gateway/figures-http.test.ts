@@ -18,7 +18,7 @@ const shows = (figures: Readonly<Record<string, number>>): Promise<unknown> =>
     });
   });
 
-test.serial('what the machines hold is told, as it comes and goes', async t => {
+test.serial('state machine metrics track keys, leases, locks and journal entries', async t => {
   await ask('PUT', '/v1/kv/a', '1');
   await ask('PUT', '/v1/kv/b', '1');
   const second = Number((await ask('PUT', '/v1/kv/b', '2')).body['revision']);
@@ -30,7 +30,7 @@ test.serial('what the machines hold is told, as it comes and goes', async t => {
   const waiting = ask('POST', '/v1/locks/door/acquire', you);
   const held = { 'keys.locks': 1, 'journal.entries': 2, 'keys.keys': 2 };
   await shows({ ...held, 'leases.leases': 2, 'keys.waiters': 1, 'keys.oldest_revision': 0 });
-  await until('the waiter is told of', async () =>
+  await until('the metric counts the waiter', async () =>
     /^gossip_raft_lock_waiters 1$/m.test(await metrics()),
   );
   await ask('POST', '/v1/kv/compact', { revision: second });
@@ -42,7 +42,7 @@ test.serial('what the machines hold is told, as it comes and goes', async t => {
   await shows({ 'keys.keys': 1, 'leases.leases': 1 });
 });
 
-test('docs/operating.md names every figure', async t => {
+test('the documentation lists every metric', async t => {
   const page = readFileSync('docs/operating.md', 'utf8');
   const names = [...(await metrics()).matchAll(/^# TYPE gossip_raft_(\w+) /gm)].map(
     ([, name]) => name,

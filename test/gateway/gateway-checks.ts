@@ -11,7 +11,7 @@ import {
 } from './told-apart.ts';
 import { checkWords } from './words-check.ts';
 
-/** What a client server decides on its own: the first thing that it decides wrongly. */
+/** Runs the gateway checks that need no cluster. Returns the first failure. */
 export const checkGateway = (): string | undefined =>
   checkHosts() ??
   checkPages() ??

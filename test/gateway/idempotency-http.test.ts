@@ -15,7 +15,7 @@ const writes: readonly Case[] = [
   ['objects', 'POST', '/put_all', [{ once: 1 }]],
   ['an object', 'POST', '/put_key', { once: 1 }],
   ['a lease', 'POST', '/v1/leases', { ttlMs: 60_000 }],
-  ['the end of a lease', 'DELETE', '/v1/leases/9999'],
+  ['a lease revocation', 'DELETE', '/v1/leases/9999'],
   ['a lock', 'POST', '/v1/locks/once/acquire', { holder: 'me', ttl: 60 }],
 ];
 
@@ -24,7 +24,7 @@ function transaction(operations: readonly object[]): object {
   return { then: operations };
 }
 
-test('every write counts once under its key, and is answered as the first time', async t => {
+test('a write retried with its Idempotency-Key applies once and replays the response', async t => {
   for (const [what, method, path, body] of writes) {
     const headers = { 'idempotency-key': what };
     const first = await ask(method, path, body, headers);
@@ -43,7 +43,7 @@ test('every write counts once under its key, and is answered as the first time',
   t.is(leases.filter(lease => !lease.private).length, 1);
 });
 
-test('whatever changes the request makes it another one, which is refused', async t => {
+test('reusing an Idempotency-Key for a different request returns 422', async t => {
   const headers = { 'idempotency-key': 'taken' };
   const path = '/v1/kv/other/a?ttl=100';
   t.is((await ask('PUT', path, 'x', headers)).status, 201);
@@ -64,10 +64,10 @@ test('whatever changes the request makes it another one, which is refused', asyn
     t.like(answer.body, { code: 'keyConflict', outcome: 'rejected' });
   }
   const patient = await ask('PUT', path, 'x', { ...headers, 'x-deadline-ms': '9000' });
-  t.is(patient.headers.get('idempotent-replayed'), 'true', 'a deadline is no part of it');
+  t.is(patient.headers.get('idempotent-replayed'), 'true', 'the deadline may differ');
 });
 
-test('what was refused is refused again under its key', async t => {
+test('a failed precondition is replayed for the same Idempotency-Key', async t => {
   const headers = { 'idempotency-key': 'refused', 'if-match': '"99999"' };
   t.is((await ask('PUT', '/v1/kv/refused', 'x', headers)).status, 412);
   await ask('PUT', '/v1/kv/refused', 'there');

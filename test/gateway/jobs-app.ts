@@ -14,14 +14,14 @@ import { type Asked, askApp, type Told } from '../fixtures/without-socket.ts';
 import { LogOn } from '../machines/runtime/log-on.ts';
 
 export const bodyMaxBytes = 4 * 1024 * 1024;
-/** Lets in whoever comes in a test. */
+/** A concurrency limiter whose limits the tests never reach. */
 export const openTurnstile = new Turnstile({
   ...{ writesMax: 1000, bytesMax: 1e9 },
   hasLeader: () => true,
 });
 const seen = { server: 'n0', term: 1, appliedIndex: 1, consistency: 'lease' };
 
-/** The client server over a log of its own, without servers and sockets. */
+/** A gateway backed by in-memory state machines, without servers or sockets. */
 export class JobsApp {
   readonly log = new LogOn();
   readonly errors: Error[] = [];
@@ -86,7 +86,7 @@ export class JobsApp {
     return { nowMs: 0, wallMs: this.log.wallMs, leaseRemainingMs: () => undefined };
   }
 
-  /** What has happened to jobs, to those who wait for them. */
+  /** Delivers pending job changes to all watches. */
   tellWatchers(): void {
     for (const watch of this.#watches) {
       const from = { place: watch.after, maxBytes: 1e6 };

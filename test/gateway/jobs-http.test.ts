@@ -2,7 +2,7 @@ import test from 'ava';
 import type { Told } from '../fixtures/without-socket.ts';
 import { JobsApp } from './jobs-app.ts';
 
-/* The routes of the jobs, over a log of their own: what they take, what they answer, and when. */
+/* Tests the job routes against in-memory state machines. */
 
 const lines = { 'content-type': 'application/x-ndjson' };
 const idOf = ({ body }: Told): string => String(body['id']);
@@ -15,7 +15,7 @@ async function claim(app: JobsApp, more: object = {}): Promise<Claimed[]> {
 const say = (app: JobsApp, { id, token }: Claimed, action: string, more: object = {}) =>
   app.post(`/v1/jobs/${id}/${action}`, { token, ...more });
 
-test('a payload and a result come back byte for byte', async t => {
+test("a job's payload and result are returned byte for byte", async t => {
   const app = new JobsApp();
   const payload = '{"n":12345678901234567890, "n" : 1e400,"ü":[ ]}';
   const added = await app.post('/v1/jobs', `{"payload": ${payload} , "queue":"mail"}`, json);
@@ -35,7 +35,7 @@ test('a payload and a result come back byte for byte', async t => {
 });
 const json = { 'content-type': 'application/json' };
 
-test('many jobs come as an array or as lines, and are all there or none', async t => {
+test('a batch of jobs can be added as a JSON array or as NDJSON', async t => {
   const app = new JobsApp();
   const three = [{ payload: 1 }, { payload: null, delayMs: 5 }, { payload: 3, id: 'own' }];
   const added = await app.post('/v1/jobs', three);
@@ -57,7 +57,7 @@ test('many jobs come as an array or as lines, and are all there or none', async 
   );
 });
 
-test('an id of its own makes a job unique', async t => {
+test('a custom job ID deduplicates identical jobs and rejects conflicting ones', async t => {
   const app = new JobsApp();
   const job = { id: 'order-7', payload: { n: 1 } };
   t.like(await app.post('/v1/jobs', job), { status: 201, body: { id: 'order-7' } });
@@ -76,13 +76,13 @@ test('an id of its own makes a job unique', async t => {
   t.is(((await app.get('/v1/jobs')).body['jobs'] as unknown[]).length, 2);
 });
 
-test('the same request under a key adds once, and has the same answer', async t => {
+test('a job retried with its Idempotency-Key is added once, with the same response', async t => {
   const app = new JobsApp();
   const job = { payload: 1, runAt: app.log.wallMs + 1000 };
   const add = () => app.post('/v1/jobs', job, { 'idempotency-key': 'k' });
   const first = await add();
   t.is(first.body['state'], 'scheduled');
-  // Also when its date has come meanwhile.
+  // The response is replayed even after `runAt` has passed.
   app.log.wallMs += 2000;
   const again = await add();
   t.deepEqual(again.body, first.body);
@@ -90,7 +90,7 @@ test('the same request under a key adds once, and has the same answer', async t 
   t.is(((await app.get('/v1/jobs')).body['jobs'] as unknown[]).length, 1);
 });
 
-test('when there is no room for more jobs, the number is told', async t => {
+test('adding a job returns 429 with the byte limit when job storage is full', async t => {
   const app = new JobsApp();
   app.log.tick([{ op: 'jobs.limit', bytesMax: 1000 }]);
   t.is((await app.post('/v1/jobs', { payload: 1 })).status, 201);
@@ -99,7 +99,7 @@ test('when there is no room for more jobs, the number is told', async t => {
   t.regex(String(full.body['detail']), /1000 bytes/);
 });
 
-test('a token is good for one word, and the same word again has its first answer', async t => {
+test('a claim token ends an attempt once, and only an identical retry is accepted', async t => {
   const app = new JobsApp();
   await app.post('/v1/jobs', [{ payload: 1 }, { payload: 2 }, { payload: 3 }]);
   const [one, two, three] = (await claim(app, { max: 5 })) as [Claimed, Claimed, Claimed];
@@ -122,7 +122,7 @@ test('a token is good for one word, and the same word again has its first answer
   t.like(await say(app, three, 'complete'), stale);
 });
 
-test('who has a job hears that it was cancelled, and its token is void', async t => {
+test('cancelling a claimed job shows in the heartbeat and invalidates the token', async t => {
   const app = new JobsApp();
   const { id } = (await app.post('/v1/jobs', { payload: 1 })).body as Claimed;
   const [job] = (await claim(app)) as [Claimed];
@@ -141,7 +141,7 @@ test('who has a job hears that it was cancelled, and its token is void', async t
   t.like(await cancel(), unfit);
 });
 
-test('many words at once have an answer each', async t => {
+test('POST /v1/jobs/settle returns a separate result for each job', async t => {
   const app = new JobsApp();
   await app.post('/v1/jobs', [{ payload: 1 }, { payload: 2 }]);
   const [one, two] = (await claim(app, { max: 2 })) as [Claimed, Claimed];
@@ -162,7 +162,7 @@ test('many words at once have an answer each', async t => {
   t.like((await app.get(`/v1/jobs/${one.id}`)).body, { result: { a: 1 } });
 });
 
-test('lists have pages, and choose by queue, state, type and worker', async t => {
+test('the job list is paginated and filters by queue, state, type and worker', async t => {
   const app = new JobsApp();
   const jobs = Array.from({ length: 7 }, (_, n) => ({
     ...{ queue: n % 2 === 0 ? 'even' : 'odd', type: n === 3 ? 'three' : 'other', payload: n },
@@ -194,7 +194,7 @@ test('lists have pages, and choose by queue, state, type and worker', async t =>
   });
 });
 
-test('however many jobs there are, all of one state are steered with one request', async t => {
+test('one bulk request cancels thousands of jobs, and a dry run only counts them', async t => {
   const app = new JobsApp();
   await app.post(
     '/v1/jobs',
@@ -208,7 +208,7 @@ test('however many jobs there are, all of one state are steered with one request
   t.is((await app.post('/v1/jobs/bulk', cancel)).body['count'], 0);
 });
 
-test('who waits for a job is answered as soon as it is at rest, by one watch for all', async t => {
+test('long polls on jobs share one watch and return when their job finishes', async t => {
   const app = new JobsApp();
   const ids = [
     await app.post('/v1/jobs', { payload: 1 }),

@@ -2,7 +2,7 @@ import test from 'ava';
 import { TestCluster } from '../fixtures/test-cluster.ts';
 import { until } from '../fixtures/until.ts';
 
-/* The store over HTTP, before a real cluster of one server. */
+/* Tests the key-value routes against a real one-server cluster. */
 
 type Case = {
   readonly method?: string;
@@ -13,11 +13,11 @@ type Case = {
 
 const refused: readonly (readonly [string, Case, number, string, RegExp])[] = [
   ['no such key', { path: '/v1/kv/none' }, 404, 'keyNotFound', /no key \\?"none/],
-  ['a broken percent', { path: '/v1/kv/%zz' }, 400, 'badParameter', /percent-encoded/],
+  ['bad percent-encoding', { path: '/v1/kv/%zz' }, 400, 'badParameter', /percent-encoded/],
   ['a long key', { path: `/v1/kv/${'x'.repeat(1025)}` }, 400, 'badParameter', /1025 bytes/],
-  ['no consistency', { path: '/v1/kv/a?consistency=x' }, 400, 'badParameter', /consistency/],
-  ['no bound', { path: '/v1/kv/a?consistency=bounded' }, 400, 'badParameter', /bound/],
-  ['a server of choice', { path: '/v1/kv/a?server=n0' }, 400, 'badParameter', /leader/],
+  ['a bad consistency', { path: '/v1/kv/a?consistency=x' }, 400, 'badParameter', /consistency/],
+  ['no staleness bound', { path: '/v1/kv/a?consistency=bounded' }, 400, 'badParameter', /bound/],
+  ['a server for a lease read', { path: '/v1/kv/a?server=n0' }, 400, 'badParameter', /leader/],
   [
     'an unknown server',
     { path: '/v1/kv/a?consistency=local&server=n9' },
@@ -25,19 +25,19 @@ const refused: readonly (readonly [string, Case, number, string, RegExp])[] = [
     'unknownServer',
     /n9/,
   ],
-  ['the future', { path: '/v1/kv/a?revision=999999' }, 400, 'future', /not there yet/],
-  ['a wrong limit', { path: '/v1/kv?limit=0' }, 400, 'badParameter', /limit/],
-  ['a foreign cursor', { path: '/v1/kv?cursor=abc' }, 400, 'badParameter', /cursor/],
+  ['a future revision', { path: '/v1/kv/a?revision=999999' }, 400, 'future', /not there yet/],
+  ['an invalid limit', { path: '/v1/kv?limit=0' }, 400, 'badParameter', /limit/],
+  ['an invalid cursor', { path: '/v1/kv?cursor=abc' }, 400, 'badParameter', /cursor/],
   ['prefix and range', { path: '/v1/kv?prefix=a&start=b' }, 400, 'badParameter', /prefix/],
   [
-    'a wrong ttl',
+    'a negative ttl',
     { method: 'PUT', path: '/v1/kv/a?ttl=-1', body: 'x' },
     400,
     'badParameter',
     /ttl/,
   ],
   [
-    'an ETag that is none',
+    'an invalid ETag',
     { method: 'PUT', path: '/v1/kv/a', body: 'x', headers: { 'if-match': 'x' } },
     400,
     'badParameter',
@@ -51,7 +51,7 @@ const refused: readonly (readonly [string, Case, number, string, RegExp])[] = [
     /X-Lock/,
   ],
   [
-    'a token of a lock that nobody holds',
+    'a fencing token for a free lock',
     {
       method: 'PUT',
       path: '/v1/kv/a',
@@ -63,15 +63,15 @@ const refused: readonly (readonly [string, Case, number, string, RegExp])[] = [
     /not held/,
   ],
   [
-    'an absent key that should be there',
+    'If-Match on a missing key',
     { method: 'DELETE', path: '/v1/kv/none', headers: { 'if-match': '*' } },
     412,
     'preconditionFailed',
     /does not exist/,
   ],
-  ['a sum with a text', { method: 'POST', path: '/v1/kv/text/incr' }, 409, 'notANumber', /number/],
+  ['incrementing a string', { method: 'POST', path: '/v1/kv/text/incr' }, 409, 'notANumber', /number/],
   ['POST on a key', { method: 'POST', path: '/v1/kv/a' }, 405, 'methodNotAllowed', /POST/],
-  ['no transaction', { method: 'POST', path: '/v1/txn', body: '[]' }, 422, 'wrongShape', /body/],
+  ['an array as a transaction', { method: 'POST', path: '/v1/txn', body: '[]' }, 422, 'wrongShape', /body/],
   [
     'an unknown operation',
     { method: 'POST', path: '/v1/txn', body: '{"then":[{"op":"fly"}]}' },
@@ -91,7 +91,7 @@ const refused: readonly (readonly [string, Case, number, string, RegExp])[] = [
     /either/,
   ],
   [
-    'a sum with a text in a transaction',
+    'incrementing a string in a transaction',
     {
       method: 'POST',
       path: '/v1/txn',
@@ -109,22 +109,22 @@ const refused: readonly (readonly [string, Case, number, string, RegExp])[] = [
     /holder/,
   ],
   [
-    'a lock that nobody holds',
+    'releasing a free lock',
     { method: 'POST', path: '/v1/locks/l/release', body: '{"token":1}' },
     409,
     'staleToken',
     /not held/,
   ],
-  ['a watch from nowhere', { path: '/v1/watch?from=x' }, 400, 'badParameter', /from/],
+  ['an invalid watch revision', { path: '/v1/watch?from=x' }, 400, 'badParameter', /from/],
   [
-    'a watch after nothing',
+    'an invalid Last-Event-ID',
     { path: '/v1/watch', headers: { 'last-event-id': 'x' } },
     400,
     'badParameter',
     /Last-Event-ID/,
   ],
   [
-    'a leader that is no server',
+    'a transfer to an unknown server',
     { method: 'POST', path: '/v1/leader/transfer', body: '{"to":"n9"}' },
     404,
     'unknownServer',
@@ -132,7 +132,7 @@ const refused: readonly (readonly [string, Case, number, string, RegExp])[] = [
   ],
 ];
 
-test('what is wrong with a request is said in one sentence, and changes nothing', async t => {
+test('invalid key-value requests get a descriptive error and change nothing', async t => {
   const cluster = await TestCluster.start(t, { count: 1 });
   await cluster.send('PUT', '/v1/kv/text', 'abc');
   for (const [what, sent, status, code, detail] of refused) {
@@ -152,7 +152,7 @@ test('what is wrong with a request is said in one sentence, and changes nothing'
   );
 });
 
-test('a value comes back as it was, with its type, its versions and its ETag', async t => {
+test('a binary value round-trips with its content type, history and ETag', async t => {
   const cluster = await TestCluster.start(t, { count: 1 });
   const bytes = Uint8Array.from({ length: 256 }, (_, byte) => byte);
   const path = '/v1/kv/a%20b/%C3%BC';
@@ -177,7 +177,7 @@ test('a value comes back as it was, with its type, its versions and its ETag', a
   t.like(JSON.parse((await cluster.send('DELETE', path)).body), { deleted: false });
 });
 
-test('pages are in the order of bytes, and stay as they were when the first was read', async t => {
+test('key pages are in byte order and read at the revision of the first page', async t => {
   const cluster = await TestCluster.start(t, { count: 1 });
   const names = ['a', 'b', 'é', 'z', '𐀀', '￿'];
   for (const name of names.toReversed()) {
@@ -200,7 +200,7 @@ test('pages are in the order of bytes, and stay as they were when the first was 
   t.deepEqual(seen, names.toSorted(byBytes));
 });
 
-test('a key with a time to live is gone after it, and watchers are told', async t => {
+test('a key is deleted when its TTL expires', async t => {
   const cluster = await TestCluster.start(t, { count: 1 });
   await cluster.send('PUT', '/v1/kv/brief?ttl=2', 'x');
   const { status, headers } = await cluster.send('GET', '/v1/kv/brief');
@@ -212,7 +212,7 @@ test('a key with a time to live is gone after it, and watchers are told', async 
   });
 });
 
-test('a lock fences writes that come too late', async t => {
+test('a write with the fencing token of an expired or released lock is rejected', async t => {
   const cluster = await TestCluster.start(t, { count: 1 });
   const lock = (verb: string, body: object) =>
     cluster.send('POST', `/v1/locks/door/${verb}`, JSON.stringify(body));
@@ -234,7 +234,7 @@ test('a lock fences writes that come too late', async t => {
   t.is((await guarded(second.token)).status, 409);
 });
 
-test('a transaction over keys and entries is all or nothing', async t => {
+test('a transaction over keys and journal entries runs exactly one branch', async t => {
   const cluster = await TestCluster.start(t, { count: 1 });
   const transact = async (body: object) =>
     JSON.parse((await cluster.send('POST', '/v1/txn', JSON.stringify(body))).body);

@@ -32,10 +32,10 @@ const unknown = [
   '[::1]evil:80',
 ];
 
-/** The first host that is taken for another one than it is. */
+/** Returns the first host that is wrongly accepted or rejected. */
 export function checkHosts(): string | undefined {
   const wrong =
     known.find(host => !isKnownHost(host, allowed)) ??
     unknown.find(host => isKnownHost(host, allowed));
-  return wrong === undefined ? undefined : `the host ${JSON.stringify(wrong)}`;
+  return wrong === undefined ? undefined : `misclassified host ${JSON.stringify(wrong)}`;
 }

@@ -19,7 +19,7 @@ function run(line: string): Promise<string> {
 const revisionOf = async (key: string): Promise<number> =>
   Number((await ask('GET', `/v1/kv/${key}`)).headers.get('x-mod-revision'));
 
-test('a key is put with a time or a lease, and read as it was', async t => {
+test('kv SET accepts a TTL or a lease, and GET reads a past revision', async t => {
   const lease = (await ask('POST', '/v1/leases', { ttlMs: 60_000 })).body['lease'];
   t.is(await run(`SET one/a 1 --lease ${lease}`), 'OK');
   const first = await revisionOf('one/a');
@@ -33,7 +33,7 @@ test('a key is put with a time or a lease, and read as it was', async t => {
   await t.throwsAsync(run('SET one/b 3 --lease 999999'), gone);
 });
 
-test('keys are listed by range, order and revision, and counted', async t => {
+test('kv LIST filters by range and revision, sorts and counts', async t => {
   for (const words of ['list/c 1', 'list/a 3', '"list/d e" 2', 'list/b "4 5"']) {
     await run(`SET ${words}`);
   }
@@ -60,7 +60,7 @@ test('keys are listed by range, order and revision, and counted', async t => {
   );
 });
 
-test('a range is deleted only by who names it whole', async t => {
+test('kv DEL deletes a range only when it is fully specified', async t => {
   for (const key of ['a', 'b', 'c']) await run(`SET gone/${key} x`);
   for (const line of ['DEL', 'DEL --start gone/', 'DEL --prefix ""', 'DEL a --prefix b']) {
     await t.throwsAsync(run(line), { instanceOf: WrongUsage });
@@ -70,7 +70,7 @@ test('a range is deleted only by who names it whole', async t => {
   t.is(await run('LIST --prefix gone/ --count-only'), '0');
 });
 
-test.serial('what is compacted can be read no more', async t => {
+test.serial('kv GET fails for a compacted revision', async t => {
   await run('SET past 1');
   const old = await revisionOf('past');
   await run('SET past 2');
@@ -79,7 +79,7 @@ test.serial('what is compacted can be read no more', async t => {
   await t.throwsAsync(run('COMPACT 999999'), { message: 'the revision is not there yet' });
 });
 
-test('flags that are unknown, repeated or odd are one sentence', t => {
+test('unknown, repeated and invalid kv flags are usage errors', t => {
   const kinds = {
     limit: 'number',
     order: ['up', 'down'],
@@ -105,7 +105,7 @@ test('flags that are unknown, repeated or odd are one sentence', t => {
   t.deepEqual(flags, { limit: 5, bare: true });
 });
 
-test('the shell gives flags to the command, wherever they stand', async t => {
+test('the kv command accepts flags in any position', async t => {
   const config = join(started().folder, 'client.json');
   const words = ['kv', 'SET', '--ttl', '60', 'shell', '-5', '--config', config];
   const { stdout } = await promisify(execFile)(process.execPath, ['dist/main.js', ...words]);

@@ -7,7 +7,7 @@ const { ask } = sharedCluster(test);
 const granted = async (ttlMs: number): Promise<number> =>
   Number((await ask('POST', '/v1/leases', { ttlMs })).body['lease']);
 
-test('keys and locks go with the lease that they hang on', async t => {
+test('revoking a lease deletes its attached keys and locks', async t => {
   const lease = await granted(60_000);
   const put = await ask('PUT', `/v1/kv/hung/a?lease=${lease}`, 'x');
   t.like(put.body, { lease, ttl_ms: null });
@@ -31,7 +31,7 @@ test('keys and locks go with the lease that they hang on', async t => {
   t.like(gone.body, { code: 'leaseNotFound' });
 });
 
-test('what hangs on a lease is paged through', async t => {
+test('the keys attached to a lease are paginated', async t => {
   const lease = await granted(60_000);
   for (let place = 0; place < 5; place += 1) {
     await ask('PUT', `/v1/kv/paged/${place}?lease=${lease}`, 'x');
@@ -50,7 +50,7 @@ test('what hangs on a lease is paged through', async t => {
 });
 
 test.serial(
-  'after the first keep-alive, leases and locks are kept alive without the log',
+  'after the first keep-alive, renewing a lease or lock writes no log entry',
   async t => {
     const lease = await granted(60_000);
     const hold = { holder: 'me', ttl: 60 };
@@ -66,7 +66,7 @@ test.serial(
     }
     t.is(await index(), before);
     const longer = await ask('POST', '/v1/locks/quiet/renew', { token, ttl: 90 });
-    t.like(longer.body, { token, ttl_ms: 90_000 }, 'another time is an entry');
+    t.like(longer.body, { token, ttl_ms: 90_000 }, 'a renewal can change the TTL');
     t.true(Number(await index()) > Number(before));
     await ask('POST', '/v1/locks/quiet/release', { token });
     const late = await ask('POST', '/v1/locks/quiet/renew', { token, ttl: 90 });
@@ -74,11 +74,11 @@ test.serial(
   },
 );
 
-test('many leases are kept alive at once', async t => {
+test('one keep-alive request renews several leases', async t => {
   const kept = await granted(1000);
   const left = await granted(1000);
   const other = await granted(60_000);
-  await until('the other one ends', async () => {
+  await until('the lease that is not renewed expires', async () => {
     const { body } = await ask('POST', '/v1/leases/keepalive', { leases: [kept, other, 999_999] });
     t.like(body, {
       leases: [
@@ -93,7 +93,7 @@ test('many leases are kept alive at once', async t => {
   t.is((await ask('POST', `/v1/leases/${left}/keepalive`)).status, 404);
 });
 
-test('a time to live is a lease of the key alone, and is prolonged without a write', async t => {
+test('a TTL creates a private lease that can be renewed without rewriting the key', async t => {
   const put = await ask('PUT', '/v1/kv/brief?ttl=1.5', 'x');
   const lease = Number(put.body['lease']);
   const { body } = await ask('GET', `/v1/leases/${lease}`);
@@ -108,10 +108,10 @@ test('a time to live is a lease of the key alone, and is prolonged without a wri
   }
   const there = await ask('GET', '/v1/kv/brief');
   t.is(there.headers.get('x-version'), '1');
-  await until('it ends', async () => (await ask('GET', '/v1/kv/brief')).status === 404);
+  await until('the key expires', async () => (await ask('GET', '/v1/kv/brief')).status === 404);
 });
 
-test('a list of leases is in the order of their numbers, from one on', async t => {
+test('leases are listed in ID order from the start parameter', async t => {
   const first = await granted(60_000);
   const second = await granted(60_000);
   const { body } = await ask('GET', `/v1/leases?start=${first}&limit=1`);
@@ -119,7 +119,7 @@ test('a list of leases is in the order of their numbers, from one on', async t =
   t.true(Number(body['next']) > first && Number(body['next']) <= second);
 });
 
-test('a transaction grants and revokes leases, and looks whether one is alive', async t => {
+test('a transaction can grant a lease, revoke it and check that it is alive', async t => {
   const transact = async (body: object) => (await ask('POST', '/v1/txn', body)).body;
   // biome-ignore lint/suspicious/noThenProperty: the word of the API.
   const made = await transact({ then: [{ op: 'grant', ttlMs: 60_000 }] });

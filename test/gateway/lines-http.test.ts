@@ -2,7 +2,7 @@ import test from 'ava';
 import { sharedCluster } from '../fixtures/shared-cluster.ts';
 import { until } from '../fixtures/until.ts';
 
-/* Those who wait in line before a lock. */
+/* Tests the wait queues of locks over HTTP. */
 
 const { ask, started } = sharedCluster(test);
 
@@ -18,7 +18,7 @@ const waitersOf = async (lock: string): Promise<string[]> => {
 const waits = (lock: string, holder: string) =>
   until(`${holder} waits`, async () => (await waitersOf(lock)).includes(holder));
 
-test('who waits has the lock in the order of coming, with tokens that grow', async t => {
+test('waiters acquire the lock in FIFO order with increasing fencing tokens', async t => {
   const first = await acquire('line', { holder: 'a' });
   const got: string[] = [];
   const tokens: number[] = [first.token];
@@ -44,7 +44,7 @@ test('who waits has the lock in the order of coming, with tokens that grow', asy
   t.is(new Set(tokens).size, tokens.length);
 });
 
-test('who has waited long enough is told so, and stands in no line any more', async t => {
+test('a lock waiter that times out gets 409 and leaves the queue', async t => {
   const held = await acquire('late', { holder: 'a' });
   const late = await ask('POST', '/v1/locks/late/acquire', { holder: 'b', ttl: 1, waitMs: 2500 });
   t.is(late.status, 409);
@@ -55,7 +55,7 @@ test('who has waited long enough is told so, and stands in no line any more', as
   t.like((await ask('GET', '/v1/locks/late')).body, { held: false });
 });
 
-test('who waits longer than its time to live keeps its place', async t => {
+test('a lock waiter stays in the queue for longer than its TTL', async t => {
   const held = await acquire('patient', { holder: 'a' });
   const waiting = acquire('patient', { holder: 'b', ttl: 0.5, waitMs: 30_000 });
   await waits('patient', 'b');
@@ -68,7 +68,7 @@ test('who waits longer than its time to live keeps its place', async t => {
   t.true((await waiting).token > held.token);
 });
 
-test('who hangs up leaves the line, and does not keep the lock', async t => {
+test('a lock waiter that disconnects leaves the queue', async t => {
   const held = await acquire('hung-up', { holder: 'a' });
   const gone = new AbortController();
   const hanging = fetch(`${started().url}/v1/locks/hung-up/acquire`, {
@@ -87,14 +87,14 @@ test('who hangs up leaves the line, and does not keep the lock', async t => {
   t.true((await next).token > held.token);
 });
 
-test('a lock whose holder is silent goes to the next one', async t => {
+test('an expired lock passes to the next waiter', async t => {
   const silent = await acquire('silent', { holder: 'a', ttl: 1 });
   const next = await acquire('silent', { holder: 'b', waitMs: 30_000 });
   t.true(next.token > silent.token);
   t.like((await ask('GET', '/v1/locks/silent')).body, { holder: 'b', waiting: 0, waiters: [] });
 });
 
-test('the locks that are held are listed, in the order of their names', async t => {
+test('held locks are listed in name order', async t => {
   for (const name of ['list-b', 'list-a', 'list-c']) await acquire(name, { holder: 'me' });
   const { body } = await ask('GET', '/v1/locks?start=list-a&limit=2');
   t.like(body, {
@@ -106,7 +106,7 @@ test('the locks that are held are listed, in the order of their names', async t 
   });
 });
 
-test('the same holder in two requests has one place, and both get the lock', async t => {
+test('two requests from one holder share a queue position, which survives one timing out', async t => {
   const held = await acquire('twice', { holder: 'a' });
   const first = acquire('twice', { holder: 'b', waitMs: 30_000 });
   await waits('twice', 'b');
@@ -117,11 +117,11 @@ test('the same holder in two requests has one place, and both get the lock', asy
   t.true((await first).token > held.token);
 });
 
-test('who loses its place because another request of its holder went, waits on', async t => {
+test('a lock waiter rejoins the queue when its private lease is revoked', async t => {
   const held = await acquire('again', { holder: 'a' });
   const waiting = acquire('again', { holder: 'b', ttl: 1, waitMs: 30_000 });
   await waits('again', 'b');
-  // What another client server does with the place when the other request hangs up there.
+  // Another gateway revokes this lease when a request from the same holder disconnects there.
   const { leases } = (await ask('GET', '/v1/leases?limit=1000')).body as {
     leases: { lease: number; ttl_ms: number }[];
   };
@@ -132,7 +132,7 @@ test('who loses its place because another request of its holder went, waits on',
   t.true((await waiting).token > held.token);
 });
 
-test('a place that was given up stays so under its key, and another key is advised', async t => {
+test('retrying a timed-out acquire with its Idempotency-Key fails and suggests a new key', async t => {
   const held = await acquire('keyed', { holder: 'a' });
   const wanted = { holder: 'b', ttl: 1, waitMs: 300 };
   const attempt = () =>
@@ -146,7 +146,7 @@ test('a place that was given up stays so under its key, and another key is advis
   await release('keyed', held);
 });
 
-test('who waits in line on a lease that ends is told so', async t => {
+test('a lock waiter gets leaseNotFound when its lease expires', async t => {
   const held = await acquire('ended', { holder: 'a' });
   const { lease } = (await ask('POST', '/v1/leases', { ttlMs: 1000 })).body;
   const wanted = { holder: 'b', lease, waitMs: 30_000 };

@@ -6,7 +6,7 @@ const { ask, started } = sharedCluster(test);
 
 const { start, run } = commandsAt(started);
 
-test.serial('a command runs while the lock is held, and ends as it does', async t => {
+test.serial('lock runs a command while holding the lock and returns its exit code', async t => {
   const show = ['--', 'sh', '-c', 'echo "token $LOCK_TOKEN of $LOCK_NAME"; exit 7'];
   const first = await run('lock', 'door', ...show);
   t.is(first.code, 7, first.text);
@@ -22,7 +22,7 @@ test.serial('a command runs while the lock is held, and ends as it does', async 
   t.like((await ask('GET', '/v1/locks/door')).body, { held: false });
 });
 
-/** Says that it runs, and what has reached it. */
+/** A command that prints a line at startup and another when it receives a signal. */
 const patient = [
   '--',
   process.execPath,
@@ -33,7 +33,7 @@ const patient = [
    console.log('runs');`,
 ];
 
-test.serial('the command hears of signals, and the lock is free when it has ended', async t => {
+test.serial('lock forwards signals to the command and releases the lock when it exits', async t => {
   const holding = start('lock', 'door', ...patient);
   await holding.says(/runs/);
   t.like((await ask('GET', '/v1/locks/door')).body, { held: true });
@@ -42,7 +42,7 @@ test.serial('the command hears of signals, and the lock is free when it has ende
   t.like((await ask('GET', '/v1/locks/door')).body, { held: false });
 });
 
-test.serial('the command is ended when the lock is lost, or may be', async t => {
+test.serial('lock terminates the command when the lease is revoked or cannot be renewed', async t => {
   const lost = { code: 6, text: 'runs\nthe lock gate is lost: the command is ended\nended\n' };
   const revoked = start('lock', 'gate', '--ttl', '2', ...patient);
   await revoked.says(/runs/);
@@ -57,7 +57,7 @@ test.serial('the command is ended when the lock is lost, or may be', async t => 
   t.deepEqual(await cutOff.ended(), lost);
 });
 
-test.serial('leases are granted, shown, kept alive and revoked at the command line', async t => {
+test.serial('the lease command grants, shows, renews and revokes leases', async t => {
   const granted = await run('lease', 'grant', '60');
   const number = granted.text.trim();
   t.regex(number, /^\d+$/);

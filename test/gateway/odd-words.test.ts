@@ -1,7 +1,7 @@
 import test from 'ava';
 import { sharedCluster } from '../fixtures/shared-cluster.ts';
 
-/* What hostile and hasty people send: refused with a sentence, never stored, never a 500. */
+/* Malformed input must get a descriptive error, never be stored and never cause a 500. */
 
 const { ask } = sharedCluster(test);
 
@@ -9,7 +9,7 @@ const cursorOf = (value: unknown): string =>
   Buffer.from(JSON.stringify(value)).toString('base64url');
 const transact = (body: object) => ask('POST', '/v1/txn', body);
 
-test('a cursor that no page has named is refused', async t => {
+test('a forged cursor is rejected', async t => {
   await ask('PUT', '/v1/kv/cursor', 'x');
   await ask('POST', '/v1/locks/cursor/acquire', { holder: 'me', ttl: 60 });
   const { body } = await ask('POST', '/v1/leases', { ttlMs: 60_000 });
@@ -24,7 +24,7 @@ test('a cursor that no page has named is refused', async t => {
   }
 });
 
-test('a content type that no header can carry is refused, and never served', async t => {
+test('a content type that is invalid in an HTTP header is rejected', async t => {
   for (const type of ['a\r\nX-Evil: 1', '語', 'x'.repeat(257), '']) {
     const put = { op: 'put', key: 'typed', value: 'x', type };
     // biome-ignore lint/suspicious/noThenProperty: the word of the API.
@@ -37,7 +37,7 @@ test('a content type that no header can carry is refused, and never served', asy
   t.like((await ask('PUT', '/v1/kv/typed', 'x', long)).body, { status: 415 });
 });
 
-test('a value with half a character in it would become another one, and is refused', async t => {
+test('a value with an unpaired surrogate is rejected', async t => {
   const half = { key: 'half', value: '\ud800' };
   // biome-ignore lint/suspicious/noThenProperty: the word of the API.
   const put = await transact({ then: [{ op: 'put', ...half }] });
@@ -46,7 +46,7 @@ test('a value with half a character in it would become another one, and is refus
   t.is((await transact({ compare: [half] })).status, 422);
 });
 
-test('a range in a transaction that holds no key by its words is refused', async t => {
+test('a transaction rejects a range whose end is before its start', async t => {
   const range = { start: 'b', end: 'a' };
   const bodies = [
     { compare: [{ ...range, exists: true }] },
@@ -62,20 +62,20 @@ test('a range in a transaction that holds no key by its words is refused', async
   }
 });
 
-test('a thousand leases are kept alive in one request, however large their numbers are', async t => {
+test('a keep-alive request accepts 1,000 lease IDs of maximum length', async t => {
   const leases = Array.from({ length: 1000 }, (_, place) => Number.MAX_SAFE_INTEGER - place);
   const { status, body } = await ask('POST', '/v1/leases/keepalive', { leases });
   t.is(status, 200);
   t.is((body['leases'] as unknown[]).length, 1000);
 });
 
-test('who sends too much where little is expected is not told to raise a limit', async t => {
+test('a 413 from a route with a fixed body limit does not suggest raising bodyMaxBytes', async t => {
   const { body } = await ask('POST', '/v1/leases', { ttlMs: 1, more: 'x'.repeat(20_000) });
   t.like(body, { status: 413, code: 'tooLarge' });
   t.notRegex(String(body['hint']), /bodyMaxBytes/);
 });
 
-test('HEAD of a stream of events tells its headers, and ends', async t => {
+test('HEAD on an event stream returns the headers and ends', async t => {
   for (const path of ['/v1/watch?from=1', '/v1/locks/any/watch']) {
     const answer = await ask('HEAD', path);
     t.is(answer.status, 200);
@@ -83,7 +83,7 @@ test('HEAD of a stream of events tells its headers, and ends', async t => {
   }
 });
 
-test('a time to live beyond a hundred years is refused with the longest one', async t => {
+test('a TTL over 100 years is rejected with an error that states the maximum', async t => {
   const { body } = await ask('PUT', '/v1/kv/long?ttl=99999999999', 'x');
   t.like(body, { status: 400, code: 'badParameter' });
   t.regex(String(body['detail']), /at most 3153600000/);

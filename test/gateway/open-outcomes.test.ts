@@ -3,7 +3,7 @@ import { routes } from '../../src/gateway/app.ts';
 import { TestCluster } from '../fixtures/test-cluster.ts';
 import { until } from '../fixtures/until.ts';
 
-/* What somebody reads who does not know whether a write has had its effect. */
+/* Tests the hints that a client gets when the outcome of a write is unknown. */
 
 const json = { 'content-type': 'application/json' };
 const ours = { 'x-gossip-raft': '1' };
@@ -35,11 +35,11 @@ const cases: readonly Case[] = [
   ['POST', '/v1/locks/l/release', json, '{"token":1}', /staleToken says that it is done/],
 ];
 
-test('the hint of an open outcome fits its request', async t => {
+test('a write with an unknown outcome returns a hint specific to its route', async t => {
   const cluster = await TestCluster.start(t, { count: 1, timing: 'default' });
   for (const [method, path, headers, sent, hint] of cases) {
-    await until('its streams are open', async () => (await cluster.put([{}])).status === 200);
-    // It takes what is sent, and says nothing more.
+    await until('the gateway is connected', async () => (await cluster.put([{}])).status === 200);
+    // The stopped server's socket still accepts the request, but no response comes.
     cluster.signal('n0', 'SIGSTOP');
     const asked = { ...headers, 'x-deadline-ms': '300' };
     const { status, body, headers: answered } = await cluster.send(method, path, sent, asked);
@@ -53,9 +53,9 @@ test('the hint of an open outcome fits its request', async t => {
   }
 });
 
-test('whoever has sent an Idempotency-Key is told to repeat it, and that is true', async t => {
+test('a write with an unknown outcome can be retried with its Idempotency-Key, as hinted', async t => {
   const cluster = await TestCluster.start(t, { count: 1, timing: 'default' });
-  await until('its streams are open', async () => (await cluster.put([{}])).status === 200);
+  await until('the gateway is connected', async () => (await cluster.put([{}])).status === 200);
   const headers = { ...ours, 'idempotency-key': 'one' };
   cluster.signal('n0', 'SIGSTOP');
   const hurried = { ...headers, 'x-deadline-ms': '300' };
@@ -68,10 +68,10 @@ test('whoever has sent an Idempotency-Key is told to repeat it, and that is true
   t.is(again.headers.get('idempotent-replayed'), 'true');
 });
 
-/** A question that is too long for an address. */
+/** A read that uses POST because its input is too long for a URL. */
 const posedByPost = '/v1/jobs/held';
 
-test('every request that changes something says what to do when its outcome is open', t => {
+test('every mutating route has a hint for an unknown outcome', t => {
   for (const { method, path, ifUnknown } of routes) {
     const isQuestion = method === 'get' || path === posedByPost;
     t.is(ifUnknown !== undefined, !isQuestion, `${method} ${path}`);

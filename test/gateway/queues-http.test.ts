@@ -2,7 +2,7 @@ import test from 'ava';
 import type { Told } from '../fixtures/without-socket.ts';
 import { JobsApp } from './jobs-app.ts';
 
-/* What is said of whole queues, jobs that wait for others, and jobs in transactions. */
+/* Tests queue settings, job dependencies and jobs in transactions. */
 
 type Claimed = { readonly id: string; readonly token: number; readonly payload: unknown };
 async function claim(app: JobsApp, max = 10): Promise<Claimed[]> {
@@ -14,7 +14,7 @@ const payloads = async (app: JobsApp, max = 10): Promise<unknown[]> =>
 const set = (app: JobsApp, body: object): Promise<Told> =>
   app.ask({ method: 'PATCH', path: '/v1/queues/default', body });
 
-test('a paused queue hands nothing out, and takes what comes', async t => {
+test('a paused queue accepts jobs but does not deliver them', async t => {
   const app = new JobsApp();
   t.like(await set(app, { paused: true }), { status: 200, body: { paused: true } });
   t.is((await app.post('/v1/jobs', { payload: 1 })).status, 201);
@@ -23,7 +23,7 @@ test('a paused queue hands nothing out, and takes what comes', async t => {
   t.deepEqual(await payloads(app), [1]);
 });
 
-test('a queue tells its settings; null makes one usual again, and the others stay', async t => {
+test('PATCH changes only the given queue settings, and null resets one', async t => {
   const app = new JobsApp();
   const rate = { count: 5, perMs: 1000 };
   const defaults = { maxAttempts: 7, backoff: { kind: 'fixed', ms: 5 }, priority: 9 };
@@ -52,7 +52,7 @@ test('a queue tells its settings; null makes one usual again, and the others sta
   t.like(after, { priority: null, max_attempts: null, lease_ms: 50 });
 });
 
-test('a queue that nobody has used is empty, and a list has those that are', async t => {
+test('an unused queue can be read but is not listed until it is configured', async t => {
   const app = new JobsApp();
   t.like(await app.get('/v1/queues/new'), { status: 200, body: { queue: 'new', paused: false } });
   t.like((await app.get('/v1/queues')).body, { queues: [] });
@@ -60,7 +60,7 @@ test('a queue that nobody has used is empty, and a list has those that are', asy
   t.like((await app.get('/v1/queues')).body, { queues: [{ queue: 'default', paused: true }] });
 });
 
-test('a queue that is full says so, with its number', async t => {
+test('a full queue returns 429 with its limit', async t => {
   const app = new JobsApp();
   await set(app, { maxJobs: 2 });
   const three = [{ payload: 1 }, { payload: 2 }, { payload: 3 }];
@@ -70,14 +70,14 @@ test('a queue that is full says so, with its number', async t => {
   t.is((await app.post('/v1/jobs', three.slice(1))).status, 201);
 });
 
-test('groups take turns', async t => {
+test('jobs are claimed round-robin across groups', async t => {
   const app = new JobsApp();
   const of = (group: string) => [1, 2, 3].map(n => ({ group, payload: `${group}${n}` }));
   await app.post('/v1/jobs', [...of('a'), ...of('b')]);
   t.deepEqual(await payloads(app), ['a1', 'b1', 'a2', 'b2', 'a3', 'b3']);
 });
 
-test('a job waits for those before it, and reads their results with one request', async t => {
+test('a job waits for its parents, whose results can be read in one request', async t => {
   const app = new JobsApp();
   const flow = [
     { id: 'fetch', payload: 1 },
@@ -102,7 +102,7 @@ test('a job waits for those before it, and reads their results with one request'
   t.deepEqual((await app.get('/v1/jobs/join/after')).body, { jobs: results, next: null });
 });
 
-test('finishing a job, its outcome and its successor are one thing, and happen once', async t => {
+test('a transaction completes a job, writes a key and adds a job exactly once', async t => {
   const app = new JobsApp();
   await app.post('/v1/jobs', { id: 'first', payload: 1 });
   const [{ token } = { token: 0 }] = await claim(app);

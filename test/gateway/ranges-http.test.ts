@@ -17,7 +17,7 @@ const namesOf = ({ keys }: Listed): string => keys.map(({ key }) => key).join();
 const put = async (key: string, value: string): Promise<number> =>
   Number((await ask('PUT', `/v1/kv/${key}`, value)).body['revision']);
 
-test('a list counts all of its range, sorts and filters', async t => {
+test('listing a key range supports counting, sorting and revision filters', async t => {
   const revisions: number[] = [];
   for (const [key, value] of ['c1', 'a3', 'd2', 'b4'].map(text => text.split(''))) {
     revisions.push(await put(`s/${key}`, value ?? ''));
@@ -37,7 +37,7 @@ test('a list counts all of its range, sorts and filters', async t => {
   t.is(first?.value, undefined);
 });
 
-test('a range is deleted at once, and tells what was there', async t => {
+test('deleting a range returns the count and the previous values', async t => {
   for (const key of ['r/1', 'r/2', 'r/3', 'q', 's']) await put(key, key);
   const { body } = await ask('DELETE', '/v1/kv?prefix=r/&prev=true');
   t.is(body['deleted'], 3);
@@ -49,7 +49,7 @@ test('a range is deleted at once, and tells what was there', async t => {
   t.is((await ask('GET', '/v1/kv/s')).status, 200);
 });
 
-test('what a write has replaced is told on request', async t => {
+test('prev=true returns the value that a write replaced', async t => {
   t.is((await ask('PUT', '/v1/kv/prev?prev=true', 'x')).body['prev'], null);
   t.like((await ask('PUT', '/v1/kv/prev?prev=true', 'y')).body, {
     prev: { value: 'x', version: 1 },
@@ -58,7 +58,7 @@ test('what a write has replaced is told on request', async t => {
   t.is((await ask('DELETE', '/v1/kv/prev?prev=true')).body['prev'], null);
 });
 
-test.serial('what was compacted is gone, and the answer names the oldest that is left', async t => {
+test.serial('reading a compacted revision returns 410 with the oldest available one', async t => {
   const old = await put('past', '1');
   await put('past/2', '1');
   const { cursor } = await list('prefix=past&limit=1');
@@ -79,7 +79,7 @@ test.serial('what was compacted is gone, and the answer names the oldest that is
   t.like(ahead.body, { status: 400, code: 'futureRevision' });
 });
 
-test('a revision counts the sets of changes, whatever else is in the log', async t => {
+test('the keys written by a transaction share one revision, distinct from the log index', async t => {
   // biome-ignore lint/suspicious/noThenProperty: the word of the API.
   const both = { then: ['x', 'y'].map(key => ({ op: 'put', key: `both/${key}`, value: key })) };
   const first = (await ask('POST', '/v1/txn', both)).body;
@@ -94,8 +94,8 @@ test('a revision counts the sets of changes, whatever else is in the log', async
   t.is(posted['revision'], null);
 });
 
-// Alone: others post, too, and it reads whatever has come since it began.
-test.serial('what is posted in a transaction keeps its very bytes', async t => {
+// Serial, because this test reads all new journal entries and other tests append some too.
+test.serial('journal entries in a transaction keep their exact bytes', async t => {
   const big = '{"big":12345678901234567890, "x" : 1e400 , "a":1,"a":2,"ü":"\\u00fc"}';
   const body =
     '{"else":[{"op":"put_all","entries":[{"not":1}]}],' +
@@ -132,7 +132,7 @@ test('a transaction compares, reads and deletes ranges', async t => {
   });
 });
 
-test('locks are taken and given back by transactions, too', async t => {
+test('a transaction can acquire, renew and release a lock', async t => {
   const transact = async (body: object) => (await ask('POST', '/v1/txn', body)).body;
   const [lock, holder] = ['of-txn', 'me'];
   // biome-ignore lint/suspicious/noThenProperty: the word of the API.
@@ -155,7 +155,7 @@ test('locks are taken and given back by transactions, too', async t => {
   t.regex(String(stale['detail']), /^operation 1 /);
 });
 
-test('a read at least as new as a write shows it, at whatever server', async t => {
+test('a local read with minIndex sees the write at that index', async t => {
   for (let count = 0; count < 20; count += 1) {
     const put = await ask('PUT', '/v1/kv/seen', String(count));
     const index = put.headers.get('x-raft-index');
@@ -165,7 +165,7 @@ test('a read at least as new as a write shows it, at whatever server', async t =
   }
 });
 
-test('a read that is to show an entry that nobody has is refused in time, and says how far it is', async t => {
+test('a read with an unreachable minIndex returns tooStale with the applied index', async t => {
   const put = await ask('PUT', '/v1/kv/ahead', 'x');
   const index = Number(put.headers.get('x-raft-index'));
   const levels = ['lease', 'quorum', 'local', 'local&server=n0', 'bounded&maxStalenessMs=60000'];

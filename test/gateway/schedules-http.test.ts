@@ -1,11 +1,11 @@
 import test from 'ava';
 import { JobsApp } from './jobs-app.ts';
 
-/* Jobs that are made again and again: the words for them. That they fire is the host's affair. */
+/* Tests the schedule routes. The host's timer that fires schedules is not involved. */
 
 const daily = { cron: '0 8 * * MON-FRI', timezone: 'Europe/Rome', queue: 'mail' };
 
-test('a schedule is put, shown, listed, replaced and removed', async t => {
+test('a schedule can be created, read, listed, replaced and deleted', async t => {
   const app = new JobsApp();
   app.log.wallMs = Date.parse('2026-07-03T07:00:00Z');
   app.log.tick();
@@ -19,7 +19,7 @@ test('a schedule is put, shown, listed, replaced and removed', async t => {
   t.like(shown.body, {
     ...daily,
     id: 'daily',
-    // Friday at nine in Rome is over eight; in summer eight is six in Greenwich.
+    // It is Friday 09:00 in Rome, so the next run is on Monday at 08:00 CEST (06:00 UTC).
     next_at: '2026-07-06T06:00:00.000Z',
     fires: [],
     missed: 'one',

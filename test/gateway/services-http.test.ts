@@ -7,7 +7,7 @@ import type { Told } from '../fixtures/without-socket.ts';
 import { badDocuments } from '../orchestrator/compose/bad-documents.ts';
 import { JobsApp } from './jobs-app.ts';
 
-/* The routes of services, over a log of their own. */
+/* Tests the service routes against in-memory state machines. */
 
 const standing: NodeStanding = {
   ...{ level: 3, cpuMille: 300, memoryMille: 300, shownEpoch: 0, drivers: ['process'] },
@@ -34,7 +34,7 @@ type Placed = { readonly instance: string; readonly node: string };
 const placedIn = ({ body }: Told): readonly Placed[] => body['instances'] as Placed[];
 const patch = (app: JobsApp, path: string, body: object) =>
   app.ask({ method: 'PATCH', path, body: JSON.stringify(body), headers: json });
-/** What all agents tell. */
+/** Reports every instance as healthy, as the agents would. */
 function areWell({ log }: JobsApp): void {
   const told = {
     is: 'healthy',
@@ -50,7 +50,7 @@ function areWell({ log }: JobsApp): void {
 const json = { 'content-type': 'application/json' };
 const yaml = { 'content-type': 'application/yaml' };
 
-test('a deployment goes to the least loaded nodes, and the same again changes nothing', async t => {
+test('a deployment is placed on the least loaded nodes, and redeploying changes nothing', async t => {
   const app = appWithNodes();
   const wanted = shop({ deploy: { replicas: 2 }, expose: [8080] });
   const planned = await app.post('/v1/deployments?plan=true', wanted);
@@ -67,7 +67,7 @@ test('a deployment goes to the least loaded nodes, and the same again changes no
   t.deepEqual(
     plans.map(({ to }) => to).toSorted((a, b) => (a < b ? -1 : 1)),
     ['n0', 'n1'],
-    'what the plan has said',
+    'the plan matches the actual placement',
   );
   const again = await app.post('/v1/deployments', wanted);
   t.like(again.body, { changed: false });
@@ -84,7 +84,7 @@ test('a deployment goes to the least loaded nodes, and the same again changes no
   );
 });
 
-test('services are scaled, moved, drained, and taken away', async t => {
+test('the API scales, migrates, restarts and removes services, and drains nodes', async t => {
   const app = appWithNodes();
   const [placed = { instance: '', node: '' }] = placedIn(await app.post('/v1/deployments', shop()));
   const move = { instance: placed.instance, to: 'n2' };
@@ -116,7 +116,7 @@ test('services are scaled, moved, drained, and taken away', async t => {
   t.is((await app.post('/v1/deployments/shop/restart')).status, 404);
 });
 
-test('a plan goes on until nothing moves, and tells what ends', async t => {
+test('a deployment plan covers the whole rollout and lists the instances to stop', async t => {
   const app = appWithNodes();
   const running = (one: string, command: readonly string[], replicas: number) => ({
     ...shop(),
@@ -147,7 +147,7 @@ test('a plan goes on until nothing moves, and tells what ends', async t => {
 });
 const order = 'stop-first';
 
-test('what no server can run is refused, with what each says of it', async t => {
+test('a deployment is rejected with the reason when no server has its driver', async t => {
   const app = new JobsApp();
   const driverNotes = [{ driver: 'docker', note: 'no container engine answers' }];
   const said = nodes.map(node => ({ ...node, standing: { ...node.standing, driverNotes } }));
@@ -161,7 +161,7 @@ test('what no server can run is refused, with what each says of it', async t => 
   t.deepEqual(drivers, { docker: { usable: false, note: 'no container engine answers' } });
 });
 
-test('what cannot be deployed is refused in one sentence, and changes nothing', async t => {
+test('an invalid Compose file gets a descriptive error and changes nothing', async t => {
   const app = appWithNodes();
   for (const [body, problem] of badDocuments) {
     const told = await app.post('/v1/deployments', body, yaml);
@@ -180,7 +180,7 @@ test('what cannot be deployed is refused in one sentence, and changes nothing', 
   t.deepEqual(app.errors, []);
 });
 
-test('settings of placement are changed one by one', async t => {
+test('PATCH changes only the given placement settings', async t => {
   const app = appWithNodes();
   const { body: before } = await app.get('/v1/placement');
   t.like(before, { fenceMs: 5000, graceMs: 8000, weights: { same: 25 } });
@@ -193,7 +193,7 @@ test('settings of placement are changed one by one', async t => {
   t.is((await patch(app, '/v1/placement', { weights: { luck: 7 } })).status, 422);
 });
 
-test('a published port has one owner, which is shown with the nodes that listen there', async t => {
+test('a published port belongs to one deployment and lists its listening nodes', async t => {
   const app = appWithNodes();
   const deploy = (name: string, ...ports: readonly number[]) => {
     const published = { host: '127.0.0.1', service: 'web', target: 80 };
@@ -216,11 +216,11 @@ test('a published port has one owner, which is shown with the nodes that listen 
   const { body } = await app.get('/v1/deployments/shop');
   t.like(body['published'], [
     { host: '127.0.0.1', port: 8080, service: 'web', target: 80, nodes: ['n1'], message: '' },
-    { port: 8081, nodes: [], message: 'no node can listen there: is the port in use?' },
+    { port: 8081, nodes: [], message: 'no node is listening on this port; it may be in use' },
   ]);
 });
 
-test('a YAML file is deployed under the name that it has, or is given', async t => {
+test('a deployment takes its name from the YAML file, or else from the name parameter', async t => {
   const app = appWithNodes();
   const text = 'ServiceType: Process\n\nversion: 3\nservices:\n  web:\n    command: node web.js\n';
   const named = await app.post('/v1/deployments?name=mine', text, yaml);

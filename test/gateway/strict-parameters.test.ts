@@ -6,9 +6,8 @@ import { Owner } from '../fixtures/owner.ts';
 import { TestCluster } from '../fixtures/test-cluster.ts';
 
 /*
- * What a hand that slips writes. Each of these was once taken for something else: a time to live
- * that was misspelt made a key that stays for ever, `keys_only=false` left the values away,
- * `revision=0` read the newest one, and whatever was repeated counted as it was written last.
+ * Typos must be rejected, not ignored or reinterpreted. For example, ignoring a misspelled `ttl`
+ * would create a key that never expires.
  */
 
 const owner = new Owner();
@@ -24,7 +23,7 @@ type Refusal = readonly [method: string, path: string, detail: RegExp, headers?:
 type HeadersOfCase = Readonly<Record<string, string>>;
 
 const parameters: readonly Refusal[] = [
-  // Unknown names, with the one that was meant.
+  // Unknown names, with suggestions.
   ['PUT', '/v1/kv/a?tll=1', /no parameter "tll" here; did you mean "ttl"\?/],
   ['PUT', '/v1/kv/a?TTL=1', /no parameter "TTL" here; did you mean "ttl"\?/],
   ['PUT', '/v1/kv/a?tl=1', /did you mean "ttl"\?/],
@@ -54,11 +53,11 @@ const parameters: readonly Refusal[] = [
   ['POST', '/put_all?idempotencyKey=1', /no parameter "idempotencyKey" here$/],
   ['GET', '/v1/kv?__proto__=1', /no parameter "__proto__" here$/],
   ['GET', '/v1/kv?constructor=1', /no parameter "constructor" here$/],
-  // Repeated ones.
+  // Repeated parameters.
   ['PUT', '/v1/kv/a?ttl=1&ttl=2', /"ttl" is given more than once/],
   ['GET', '/v1/kv?prefix=a&prefix=a', /"prefix" is given more than once/],
   ['GET', '/v1/entries?from=1&limit=1&from=2', /"from" is given more than once/],
-  // Numbers that look odd.
+  // Malformed or out-of-range numbers.
   ['GET', '/v1/kv?limit=', /"limit" is empty, expected a whole number from 1 to 10000/],
   ['GET', '/v1/kv?limit', /"limit" is empty/],
   ['GET', '/v1/kv?limit=0', /"limit" is "0", expected/],
@@ -88,11 +87,11 @@ const parameters: readonly Refusal[] = [
   ['PUT', '/v1/kv/a?ttl=+10', /"ttl" is " 10", expected seconds/],
   ['PUT', '/v1/kv/a?ttl=Infinity', /"ttl" is "Infinity", expected seconds/],
   ['PUT', '/v1/kv/a?ttl=99999999999999', /expected seconds/],
-  // Yes and no.
+  // Booleans.
   ['GET', '/v1/kv?keys_only=yes', /"keys_only" is "yes", expected true or false/],
   ['GET', '/v1/kv?keys_only', /"keys_only" is empty, expected true or false/],
   ['GET', '/v1/kv?keys_only=TRUE', /"keys_only" is "TRUE", expected true or false/],
-  // What does not go together.
+  // Conflicting parameters.
   ['GET', '/v1/kv?prefix=a&start=b', /"prefix" is "a", but "start" or "end" is given/],
   ['GET', '/v1/kv?prefix=a&end=b', /"prefix" is "a", but "start" or "end" is given/],
   ['GET', '/v1/kv/a?maxStalenessMs=5', /"maxStalenessMs" is "5", but only consistency=bounded/],
@@ -162,7 +161,7 @@ const parameters: readonly Refusal[] = [
   ['GET', '/v1/watch?filter=all', /"filter" is "all", expected "put", "delete"/],
   ['GET', '/v1/watch?progress=often', /"progress" is "often", expected true or false/],
   ['GET', '/v1/watch?after=-1', /"after" is "-1", expected/],
-  // Bytes that are no text would have become other ones.
+  // Invalid UTF-8, which lenient decoding would silently alter.
   ['GET', '/v1/kv?prefix=%ff', /"prefix=%ff|"%ff" is not percent-encoded UTF-8/],
   ['GET', '/v1/kv/%ff', /the key in the path is not percent-encoded UTF-8/],
   ['GET', '/v1/locks/a/holder', /there is nothing at/],
@@ -189,7 +188,7 @@ const parameters: readonly Refusal[] = [
 ];
 
 test.serial(
-  'a parameter that is unknown, repeated, odd or contradicts another is refused',
+  'unknown, repeated, malformed and conflicting parameters are rejected',
   async t => {
     for (const [method, path, detail, headers = {}] of parameters) {
       const body = method === 'PUT' ? 'x' : undefined;
@@ -200,7 +199,7 @@ test.serial(
       t.regex(problem.detail, detail, what);
       t.is(problem.outcome, 'rejected', what);
       t.true(problem.hint.length > 10, what);
-      // What the library of shapes says of itself is for those who know it.
+      // Zod's default messages must not reach the client.
       t.notRegex(answer.body, /Invalid input|Unrecognized|received|undefined|NaN,/, what);
     }
     t.true(parameters.length >= 60, `${parameters.length} cases`);
@@ -289,7 +288,7 @@ const bodies: readonly Body[] = [
   ['POST', '/v1/leader/transfer', { to: 1 }, /"to" is 1, expected the name of a server/],
 ];
 
-test.serial('a body that is not as it should be is refused in our own words', async t => {
+test.serial("an invalid body is rejected with a specific message instead of zod's default", async t => {
   for (const [method, path, body, detail] of bodies) {
     const answer = await cluster.send(method, path, JSON.stringify(body));
     const problem = JSON.parse(answer.body);
@@ -301,7 +300,7 @@ test.serial('a body that is not as it should be is refused in our own words', as
   t.deepEqual(JSON.parse((await cluster.send('GET', '/v1/kv')).body).keys, []);
 });
 
-test.serial('what was meant is what happens', async t => {
+test.serial('false, empty and negative parameter values are honoured', async t => {
   const ask = async (path: string) => JSON.parse((await cluster.send('GET', path)).body);
   await cluster.send('PUT', '/v1/kv/a', 'x');
   const [whole] = (await ask('/v1/kv?keys_only=false')).keys;
@@ -311,11 +310,11 @@ test.serial('what was meant is what happens', async t => {
   t.is((await ask('/v1/kv?prefix=&cursor=&limit=5')).keys.length, 1);
   t.is((await cluster.send('POST', '/v1/kv/n/incr?by=-3')).status, 200);
   t.is((await cluster.send('GET', '/v1/kv/n')).body, '-3');
-  t.is((await cluster.send('GET', '/v1/kv/')).status, 404, 'no key is not all keys');
+  t.is((await cluster.send('GET', '/v1/kv/')).status, 404, 'an empty key does not list all keys');
   t.is((await cluster.send('POST', '/v1/kv/n/incr', '{"by":2}')).status, 400);
 });
 
-test('a name is near another by two slips at most, and a short one by fewer', t => {
+test('nearestName tolerates two typos, and fewer in short names', t => {
   const known = ['ttl', 'prefix', 'start', 'end', 'by', 'maxStalenessMs'];
   const cases: readonly (readonly [string, string | undefined])[] = [
     ['tll', 'ttl'],
@@ -334,11 +333,11 @@ test('a name is near another by two slips at most, and a short one by fewer', t 
   for (const [written, meant] of cases) t.is(nearestName(written, known), meant, written);
 });
 
-test('whoever asks for what is not there is told of all that is', async t => {
+test('a 404 lists all endpoints, and a 405 lists the allowed methods', async t => {
   const { status, body } = await cluster.send('GET', '/v1/leese');
   const { detail, hint } = JSON.parse(body);
   t.is(status, 404);
-  t.is(detail, 'there is nothing at /v1/leese; did you mean "/v1/leases"?');
+  t.is(detail, 'no endpoint matches /v1/leese; did you mean "/v1/leases"?');
   const told = hint.replace(/^There are (.*)\.$/, '$1').split('; ') as string[];
   const requests = told.flatMap(words => {
     const [path = '', ...methods] = words.split(/,? /).reverse();
@@ -351,7 +350,7 @@ test('whoever asks for what is not there is told of all that is', async t => {
   t.regex(answer.body, /\/v1\/leases does not take PUT.*Use POST, HEAD, GET/);
 });
 
-test('an empty Idempotency-Key promises nothing, and is refused', async t => {
+test('an empty Idempotency-Key is rejected', async t => {
   const answer = await fetch(`${cluster.url}/put_all`, {
     method: 'POST',
     headers: { 'content-type': 'application/json', 'idempotency-key': '' },
@@ -361,7 +360,7 @@ test('an empty Idempotency-Key promises nothing, and is refused', async t => {
   t.regex(await answer.text(), /the header Idempotency-Key is empty/);
 });
 
-test('a watch from a revision that is not there yet ends, and says so', async t => {
+test('a watch from a future revision ends with an error event', async t => {
   const answer = await fetch(`${cluster.url}/v1/watch?from=99999999`);
   t.is(answer.status, 200);
   t.regex(await answer.text(), /event:end\ndata:\{"code":"future","detail":"revision 99999998 is/);

@@ -7,22 +7,22 @@ import {
   checkTypes,
 } from './told-apart.ts';
 
-test('whatever changes what a request does makes it another one under its key', t => {
+test('the idempotency fingerprint covers everything that affects a write', t => {
   t.is(checkFingerprints(), undefined);
 });
 
-test('a cursor comes back as it was, and nothing else is taken for one', t => {
+test('valid cursors round-trip and invalid ones are rejected', t => {
   t.is(checkCursors(), undefined);
 });
 
-test('a value goes out under its content type, and what no header can carry is never kept', t => {
+test('content types that are invalid in a header are neither accepted nor served', t => {
   t.is(checkTypes(), undefined);
 });
 
-test('a range in which no key can be is told from one that is open', t => {
+test('an empty key range is rejected and an unbounded one is accepted', t => {
   t.is(checkBounds(), undefined);
 });
 
-test('what was there before a change is told to those who asked for it, and only to them', t => {
+test('watch events include the previous value only on request', t => {
   t.is(checkPrevious(), undefined);
 });

@@ -8,7 +8,7 @@ import { problemOfBounds } from '../../src/gateway/kv/key-range.ts';
 import { keyMaxBytes } from '../../src/machines/kv/item.ts';
 import { lockKey } from '../../src/machines/kv/reserved.ts';
 
-/* What a client server tells apart: requests under one key, pages, and what was there before. */
+/* Checks shared by the unit tests and the mutants. Each returns its first failure, if any. */
 
 type Asked = {
   readonly method: string;
@@ -37,7 +37,7 @@ const others: readonly Asked[] = [
   withHeader('content-type', 'text/x'),
 ];
 
-/** The context of a request, of which this is the part that counts. */
+/** Computes the fingerprint of a request, using a minimal fake context. */
 function fingerprintOf({ headers, body, ...request }: Asked, key = 'k'): string | undefined {
   const all: Readonly<Record<string, string>> = { ...headers, 'idempotency-key': key };
   const get = (name: string): string => all[name.toLowerCase()] ?? '';
@@ -45,21 +45,21 @@ function fingerprintOf({ headers, body, ...request }: Asked, key = 'k'): string 
   return idempotencyOf(ctx as never, ['If-Match'], Buffer.from(body))?.fingerprint;
 }
 
-/** Whatever changes what a request does makes it another one; how long it may take does not. */
+/** Checks that the fingerprint covers everything that affects a write, but not the deadline. */
 export function checkFingerprints(): string | undefined {
   const own = fingerprintOf(asked);
   if (own === undefined) return 'a request with a key has no fingerprint';
   const taken = others.find(other => fingerprintOf(other) === own);
-  if (taken !== undefined) return `the same as another request: ${JSON.stringify(taken)}`;
+  if (taken !== undefined) return `fingerprint collision: ${JSON.stringify(taken)}`;
   const isSame = fingerprintOf(withHeader('x-deadline-ms', '9')) === own;
-  return isSame ? undefined : 'a request with more patience is another one';
+  return isSame ? undefined : 'the deadline changed the fingerprint';
 }
 
-/** A cursor comes back as it was, and what is none is told. */
+/** Checks that valid cursors round-trip and invalid ones are rejected. */
 export function checkCursors(): string | undefined {
   for (const start of ['a', 'ü\u0000\u00ff'].map(text => utf8BytesOf(text))) {
     const cursor = { revision: 7, start };
-    if (!isDeepStrictEqual(cursorOf(cursorText(cursor)), cursor)) return `not again ${start}`;
+    if (!isDeepStrictEqual(cursorOf(cursorText(cursor)), cursor)) return `cursor did not round-trip: ${start}`;
   }
   const strange = [
     { revision: 0, start: 'a' as ByteString },
@@ -70,28 +70,28 @@ export function checkCursors(): string | undefined {
     { revision: 1, start: 'k'.repeat(keyMaxBytes + 1) as ByteString },
   ].map(cursorText);
   const taken = [...strange, 'x', 'W10'].find(text => cursorOf(text) !== undefined);
-  return taken === undefined ? undefined : `taken for a cursor: ${taken}`;
+  return taken === undefined ? undefined : `accepted an invalid cursor: ${taken}`;
 }
 
 const strangeTypes = ['', 'a\r\nX-Evil: 1', '\u8a9e', 'x'.repeat(257)];
 
-/** A value goes out under its content type, and what no header can carry is never kept. */
+/** Checks that only content types that are valid in a header are accepted and served. */
 export function checkTypes(): string | undefined {
   const taken = strangeTypes.find(type => contentType.safeParse(type).success);
-  if (taken !== undefined) return `taken for a content type: ${JSON.stringify(taken)}`;
+  if (taken !== undefined) return `accepted an invalid content type: ${JSON.stringify(taken)}`;
   const served = strangeTypes.find(type => servedType(type) === type);
-  if (served !== undefined) return `served as ${JSON.stringify(served)}`;
+  if (served !== undefined) return `served an invalid content type: ${JSON.stringify(served)}`;
   return servedType('text/plain; a="\u00fc"') === 'text/plain; a="\u00fc"'
     ? undefined
-    : 'a content type is not served as it was kept';
+    : 'a valid content type was not served unchanged';
 }
 
-/** A range without a key in it was meant otherwise; one that is open is fine. */
+/** Checks that an empty range is rejected and an unbounded one is accepted. */
 export function checkBounds(): string | undefined {
   const isRefused = (start: string, end: string): boolean =>
     problemOfBounds({ start: start as ByteString, end: end as ByteString }) !== undefined;
-  if (!isRefused('b', 'a') || !isRefused('a', 'a')) return 'taken for a range: none';
-  return isRefused('a', 'b') || isRefused('b', '') ? 'taken for no range: one' : undefined;
+  if (!isRefused('b', 'a') || !isRefused('a', 'a')) return 'accepted an empty range';
+  return isRefused('a', 'b') || isRefused('b', '') ? 'rejected a valid range' : undefined;
 }
 
 const item = {
@@ -100,18 +100,18 @@ const item = {
   token: undefined,
 };
 
-/** What was there before is told to those who want it, and that nothing was there. */
+/** Checks that events include `prev` only on request, and that it is null for a new key. */
 export function checkPrevious(): string | undefined {
   const changes: KeyChange[] = [item, undefined].flatMap(previous =>
     [item, undefined].map(after => ({ key: item.key, revision: 2, item: after, previous })),
   );
   for (const change of changes) {
     const [, unasked] = keyWords({ withPrevious: false })(change);
-    if ('prev' in unasked) return 'what was there before is told to whoever did not ask';
+    if ('prev' in unasked) return 'the event includes prev although it was not requested';
     const [, told] = keyWords({ withPrevious: true })(change);
     const { prev } = told as { readonly prev?: { readonly value?: string } | null };
     const isRight = change.previous === undefined ? prev === null : prev?.value === 'v';
-    if (!isRight) return `what was there before is told as ${JSON.stringify(prev)}`;
+    if (!isRight) return `the event has the wrong prev: ${JSON.stringify(prev)}`;
   }
   return undefined;
 }

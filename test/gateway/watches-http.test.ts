@@ -11,7 +11,7 @@ function watch(t: ExecutionContext, query: string, headers?: Record<string, stri
   return reader;
 }
 
-/** Makes some changes under a prefix; the revisions of them. */
+/** Makes four changes under a prefix and returns their revisions. */
 async function changes(prefix: string): Promise<number[]> {
   const made = [
     await ask('PUT', `/v1/kv/${prefix}a`, '1'),
@@ -28,7 +28,7 @@ const told = (reader: EventReader): string =>
     .map(({ event, data }) => `${event} ${data['key']} ${data['value'] ?? ''}`.trim())
     .join(', ');
 
-test('a watch begins anywhere in what is kept, behind a revision or at it', async t => {
+test('a watch starts at a past revision given by after, from or Last-Event-ID', async t => {
   const [first = 0, second = 0] = await changes('any/');
   const readers = [
     watch(t, `prefix=any/&after=${first}`),
@@ -37,12 +37,12 @@ test('a watch begins anywhere in what is kept, behind a revision or at it', asyn
     watch(t, 'prefix=any/&after=999999', { 'last-event-id': String(first) }),
   ];
   for (const reader of readers) {
-    await until('all is told', () => reader.of('delete').length > 0);
+    await until('all events arrive', () => reader.of('delete').length > 0);
     t.is(told(reader), 'put any/b 2, put any/a 3, delete any/a');
   }
 });
 
-test('a watch tells of puts or deletes alone, of a key, a prefix or a range', async t => {
+test('a watch filters by event type, key, prefix or range', async t => {
   const [first = 0] = await changes('one/');
   const after = `after=${first - 1}`;
   const cases: readonly (readonly [string, string])[] = [
@@ -59,48 +59,48 @@ test('a watch tells of puts or deletes alone, of a key, a prefix or a range', as
   }
 });
 
-test('a watch tells on request what was there before', async t => {
+test('a watch with prev=true includes the previous values', async t => {
   const [first = 0] = await changes('before/');
   const reader = watch(t, `prefix=before/&prev=true&after=${first - 1}`);
-  await until('all is told', () => reader.of('delete').length > 0);
+  await until('all events arrive', () => reader.of('delete').length > 0);
   const before = reader.events
     .filter(({ data }) => data['key'] === 'before/a')
     .map(({ data }) => (data['prev'] as { value: string } | null)?.value ?? null);
   t.deepEqual(before, [null, '1', '3']);
 });
 
-test('on request a watch tells its place also while nothing happens', async t => {
+test('an idle watch with progress=true sends periodic progress events', async t => {
   await changes('quiet/');
   const [first = 0] = await changes('else/');
   const reader = watch(t, `prefix=quiet/&progress=true&after=${first - 1}`);
   const beyond = () => reader.of('progress').filter(({ id }) => id >= first);
-  await until('its place is told again', () => beyond().length > 1, 25_000);
+  await until('a second progress event arrives', () => beyond().length > 1, 25_000);
   t.is(reader.of('put').length, 0);
 });
 
-test.serial('a watch from what is no longer kept ends, and names the oldest', async t => {
+test.serial('a watch from a compacted revision ends with the oldest available revision', async t => {
   const [first = 0, , , last = 0] = await changes('old/');
   await ask('POST', '/v1/kv/compact', { revision: last });
   const reader = watch(t, `prefix=old/&after=${first}`);
-  await until('it ends', () => reader.of('end').length > 0);
+  await until('the watch ends', () => reader.of('end').length > 0);
   const [end] = reader.of('end');
   t.is(end?.data['code'], 'forgotten');
   t.regex(String(end?.data['detail']), new RegExp(`only what came after revision ${last}$`));
   t.is(end?.data['oldest_revision'], last);
   const again = watch(t, `prefix=old/&after=${end?.data['oldest_revision']}`);
   await ask('PUT', '/v1/kv/old/new', 'x');
-  await until('it goes on from there', () => again.of('put').length > 0);
+  await until('the new watch receives the put', () => again.of('put').length > 0);
 });
 
-test('an election is observed: who leads now, and whoever leads next', async t => {
+test('a lock watch reports the current holder and each later one', async t => {
   const url = `${started().url}/v1/locks/office/watch`;
   const reader = new EventReader(url);
   t.teardown(() => reader.close());
-  await until('nobody leads yet', () => reader.of('free').length > 0);
+  await until('the lock is reported free', () => reader.of('free').length > 0);
   const campaign = (holder: string) =>
     ask('POST', '/v1/locks/office/acquire', { holder, ttl: 60, waitMs: 20_000 });
   const first = (await campaign('x')).body;
-  await until('x leads', () => reader.of('held').length > 0);
+  await until('x holds the lock', () => reader.of('held').length > 0);
   const second = campaign('y');
   await until('y waits', async () => {
     const { body } = await ask('GET', '/v1/locks/office');
@@ -108,7 +108,7 @@ test('an election is observed: who leads now, and whoever leads next', async t =
   });
   await ask('POST', '/v1/locks/office/release', { token: first['token'] });
   t.true(Number((await second).body['token']) > Number(first['token']));
-  await until('y leads', () => reader.of('held').length > 1);
+  await until('y holds the lock', () => reader.of('held').length > 1);
   t.deepEqual(
     reader.of('held').map(({ data }) => [data['holder'], data['token']]),
     [
@@ -118,5 +118,5 @@ test('an election is observed: who leads now, and whoever leads next', async t =
   );
   const late = new EventReader(url);
   t.teardown(() => late.close());
-  await until('it is told who leads', () => late.of('held')[0]?.data['holder'] === 'y');
+  await until('a new watch reports the holder', () => late.of('held')[0]?.data['holder'] === 'y');
 });

@@ -2,7 +2,7 @@ import { type KeyChange, keyWords, messageOf, newsIn } from '../../src/api/watch
 import { utf8BytesOf } from '../../src/common/codec/byte-string.ts';
 
 const through = 9;
-/** Revisions with several changes, and such as are none of ours. */
+/** Includes revisions with several changes, and gaps for revisions that match nothing. */
 const revisions = [2, 2, 3, 5, 5, 5, 9];
 const changes = revisions.map(
   (revision, place): KeyChange => ({
@@ -13,7 +13,10 @@ const changes = revisions.map(
   }),
 );
 
-/** Who has seen a part of a message is told the rest, once; and an id never promises too much. */
+/**
+ * Checks that resuming partway through a message delivers exactly the remaining events, and that no
+ * event ID covers an undelivered change.
+ */
 export function checkWords(): string | undefined {
   const message = messageOf(changes, { before: 1, through }, keyWords({ withPrevious: false }));
   for (let seen = 0; seen <= through + 1; seen += 1) {
@@ -24,10 +27,10 @@ export function checkWords(): string | undefined {
     ].map(([, id, revision]) => ({ id: Number(id), revision: Number(revision) }));
     const told = events.map(({ revision }) => revision);
     const expected = revisions.filter(revision => revision > seen);
-    if (told.join() !== expected.join()) return `seen ${seen}: told ${told.join()}`;
+    if (told.join() !== expected.join()) return `after revision ${seen}: received ${told.join()}`;
     const early = events.find(({ id }, at) => told.slice(at + 1).some(later => later <= id));
-    if (early !== undefined) return `the id ${early.id} comes before all of it is told`;
-    if (seen < through && events.at(-1)?.id !== through) return 'the last id is not the place';
+    if (early !== undefined) return `ID ${early.id} was sent before its revision was complete`;
+    if (seen < through && events.at(-1)?.id !== through) return 'the last event ID is not the last revision';
   }
   return undefined;
 }

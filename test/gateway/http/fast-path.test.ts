@@ -8,7 +8,7 @@ import { createApp, createKoaApp, routes } from '../../../src/gateway/app.ts';
 import { finderOf } from '../../../src/gateway/http/fast-path.ts';
 import { bodyMaxBytes, JobsApp } from '../jobs-app.ts';
 
-/* The quick door and Koa answer alike, whatever comes. */
+/* The fast path and Koa must respond identically to every request. */
 
 type Headers = Readonly<Record<string, string>>;
 type Case = readonly [method: string, path: string, headers?: Headers, body?: string | Buffer];
@@ -81,7 +81,7 @@ const cases: readonly Case[] = [
   ['POST', '/v1/jobs/nowhere', json, job],
 ];
 
-/** Names that are new with each request. */
+/** Matches request and batch IDs, which differ between runs. */
 const uuid = /[0-9a-f]{8}-[0-9a-f-]{27}/g;
 
 async function answersOf(t: ExecutionContext, create: typeof createApp): Promise<string[]> {
@@ -102,14 +102,14 @@ async function answersOf(t: ExecutionContext, create: typeof createApp): Promise
   return answers;
 }
 
-test('both doors give the same answers', async t => {
+test('the fast path and Koa return identical responses', async t => {
   const [quick, koa] = [await answersOf(t, createApp), await answersOf(t, createKoaApp)];
   for (const [place, [method, path]] of cases.entries()) {
     t.is(quick[place], koa[place], `${method} ${path}`);
   }
 });
 
-test('what is quick is found by its path; what could be read in two ways is left to Koa', t => {
+test('the fast path matches plain URLs and leaves ambiguous ones to Koa', t => {
   const find = finderOf(routes);
   const found = (method: string, url: string) => {
     const { route, captures } = find({ method, url }) ?? {};
@@ -122,7 +122,7 @@ test('what is quick is found by its path; what could be read in two ways is left
   }
 });
 
-test('an address with its host asks for its path, at both doors', async t => {
+test('an absolute request URL is routed by its path, on the fast path and in Koa', async t => {
   const app = new JobsApp();
   const put = { method: 'PUT', path: 'http://127.0.0.1:8000/v1/kv/a\\b', body: '1' };
   t.is((await app.ask(put)).status, 201);

@@ -5,11 +5,11 @@ import test from 'ava';
 import { EventResponse } from '../../../src/gateway/http/sse-response.ts';
 import { checkEventResponses } from '../event-responses.ts';
 
-test('after its last word nothing is written to a watcher, whether it reads or not', t => {
+test('an event stream writes nothing after its end event', t => {
   t.is(checkEventResponses(), undefined);
 });
 
-test('pings and ends to a watcher that does not read anything end no process', async t => {
+test('ping and end do not throw on an ended stream with a stalled client', async t => {
   const server = createServer().listen(0, '127.0.0.1');
   t.teardown(() => server.close());
   await once(server, 'listening');

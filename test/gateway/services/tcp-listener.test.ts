@@ -8,7 +8,7 @@ import { isWholeDocument } from '../../../src/orchestrator/compose/read-deployme
 import { until } from '../../fixtures/until.ts';
 import { badDocuments } from '../../orchestrator/compose/bad-documents.ts';
 
-/* The gateway for compose files, without a cluster behind it. */
+/* Tests the TCP listener for Compose files without a cluster. */
 
 const host = '127.0.0.1';
 const good = 'name: shop\nServiceType: Process\nservices:\n  web: {command: node}\n';
@@ -47,7 +47,7 @@ async function openDoor(t: ExecutionContext, arrivesWithinMs = 10_000, token?: s
   return { door, dial, send, received };
 }
 
-test('a document ends with half of the connection, with a line, or with silence', async t => {
+test('a document ends at a half-close, a "..." line or an idle timeout', async t => {
   const { dial, send, received } = await openDoor(t);
   t.is(await send(good), 'accepted shop\n');
   const lined = await dial();
@@ -61,7 +61,7 @@ test('a document ends with half of the connection, with a line, or with silence'
   t.is(received.length, 3);
 });
 
-test('whoever sends what is bad, too much, nothing, or no end gets a reason', async t => {
+test('invalid, oversized and unterminated documents are rejected with a reason', async t => {
   const { dial, send } = await openDoor(t, 1500);
   for (const [document, problem] of badDocuments.filter((_, place) => place % 6 === 0)) {
     const answer = await send(document);
@@ -74,7 +74,7 @@ test('whoever sends what is bad, too much, nothing, or no end gets a reason', as
   t.regex(await text(open), /^rejected: no end came within 1.5 s/);
 });
 
-test('where others reach it, only those are heard who know the token', async t => {
+test('a listener with a token rejects documents that do not start with it', async t => {
   const { send, dial, received } = await openDoor(t, 3000, 'a-word-for-friends');
   t.is(await send(`token a-word-for-friends\r\n${good}`), 'accepted shop\n');
   const silent = await dial();
@@ -86,7 +86,7 @@ test('where others reach it, only those are heard who know the token', async t =
   t.is(received.length, 2);
 });
 
-test('those who hang up, or never read, are in nobody else’s way', async t => {
+test('clients that disconnect or never read do not block other clients', async t => {
   const { door, dial, send } = await openDoor(t);
   const gone = await dial();
   gone.write('services:');
@@ -98,7 +98,7 @@ test('those who hang up, or never read, are in nobody else’s way', async t => 
   t.regex(await send(good), /^(accepted shop|rejected: too many connections; try again)\n$/);
   for (const socket of idle) socket.destroy();
   await once(deaf.resume(), 'end');
-  await until('there is room again', async () => (await send(good)) === 'accepted shop\n');
+  await until('a new connection is accepted', async () => (await send(good)) === 'accepted shop\n');
   const { door: second } = await openDoor(t);
-  t.not(second.port, door.port, 'another server of the machine takes the next port');
+  t.not(second.port, door.port, 'a second listener picks another port');
 });

@@ -12,7 +12,7 @@ import {
 import { until } from '../../fixtures/until.ts';
 import { checkWords } from '../words-check.ts';
 
-/* Many readers of one watch: over a history that is at hand, with readers of every kind. */
+/* Tests SharedWatch with an in-memory history and fast, slow and stalled readers. */
 
 const changeOf = (revision: number, bytes: number): KeyChange => ({
   key: utf8BytesOf(`k${revision}`),
@@ -45,7 +45,7 @@ const subject: WatchSubject<'keys'> = {
   words: keyWords({ withPrevious: false }),
 };
 
-/** The cluster: whoever watches is told of everything behind its place. */
+/** A fake cluster that sends each watch all changes after its starting revision. */
 class History {
   readonly #valueBytes: number;
   #newest = 0;
@@ -64,7 +64,7 @@ class History {
     this.openedCount += 1;
     const watch = { through: after, isPaused: false, push: (): void => undefined };
     watch.push = () => {
-      // A few revisions at a time, as they come over the wire.
+      // Deliver a few revisions at a time, as a server would.
       while (!watch.isPaused && this.#watches.has(watch) && watch.through < this.#newest) {
         const first = watch.through + 1;
         watch.through = Math.min(this.#newest, watch.through + 3);
@@ -72,7 +72,7 @@ class History {
           { length: watch.through - first + 1 },
           (_, place) => first + place,
         );
-        // Every second change of a revision has a neighbour in it; every fifth is none of ours.
+        // Odd revisions have two changes, and every fifth revision has no matching change.
         const changes = revisions
           .filter(revision => revision % 5 !== 0)
           .flatMap(revision =>
@@ -106,7 +106,7 @@ class Reader implements WatchReader {
   readonly start: number;
   ended: string | undefined;
   backlogBytes = 0;
-  /** It takes nothing from its connection. */
+  /** If true, writes accumulate in the backlog until `drain` is called. */
   isStuck = false;
   readonly chunks: Buffer[] = [];
   readonly #drained: (() => void)[] = [];
@@ -138,13 +138,13 @@ class Reader implements WatchReader {
     return Buffer.concat(this.chunks).toString();
   }
 
-  /** The revisions of the events that it was told. */
+  /** The revisions of the events received. */
   get revisions(): number[] {
     return [...this.text.matchAll(/"revision":(\d+)\}/g)].map(([, number]) => Number(number));
   }
 }
 
-/** What a reader from that place must be told, in this order. */
+/** Returns the event revisions that a reader starting after `start` must receive, in order. */
 const expectedOf = (start: number, through: number): number[] =>
   Array.from({ length: through - start }, (_, place) => start + 1 + place)
     .filter(revision => revision % 5 !== 0)
@@ -156,14 +156,14 @@ const shared = (
   onOver = (): void => undefined,
 ): SharedWatch<'keys'> => new SharedWatch({ open: history.open, subject, after, onOver });
 
-test('every reader is told everything behind its place, in order, once, by one watch', async t => {
+test('every reader gets each change after its start revision exactly once, in order', async t => {
   const history = new History();
   history.moveOn(20);
   const watch = shared(history, 20);
   const readers: Reader[] = [];
   let newest = 20;
   for (let step = 0; step < 60; step += 1) {
-    // From long before it began, from within what is kept, from now, and from ahead of us.
+    // Start before the buffer, inside it, at the current revision, or in the future.
     const start = [0, Math.max(0, newest - 7), newest, newest + 4][step % 4] ?? 0;
     const reader = new Reader(start);
     readers.push(reader);
@@ -174,32 +174,32 @@ test('every reader is told everything behind its place, in order, once, by one w
   }
   history.moveOn(10);
   newest += 10;
-  await until('all have seen everything', () => readers.every(({ seen }) => seen >= newest));
+  await until('all readers are up to date', () => readers.every(({ seen }) => seen >= newest));
   for (const reader of readers) {
     t.deepEqual(reader.revisions, expectedOf(reader.start, newest), `from ${reader.start}`);
     t.is(reader.ended, undefined);
   }
-  t.is(history.watchCount, 1, 'those who were behind have caught up');
+  t.is(history.watchCount, 1, 'all catch-up watches are closed');
   t.is(watch.upstreamCount, 1);
 });
 
-test('the id of an event is the last revision that was told whole', async t => {
+test("an event's ID is the last fully delivered revision", async t => {
   const history = new History();
   const watch = shared(history, 0);
   const reader = new Reader(0);
   watch.join(reader);
   history.moveOn(4);
-  await until('it is told', () => reader.seen === 4);
+  await until('the reader is up to date', () => reader.seen === 4);
   const ids = [...reader.text.matchAll(/^id:(\d+)$/gm)].map(([, id]) => Number(id));
-  // Revisions 1 and 3 have two changes each: the first of them does not count as seen.
+  // Revisions 1 and 3 have two changes each, and the first carries the previous revision's ID.
   t.deepEqual(ids, [0, 1, 2, 2, 3, 4]);
 });
 
-test('of what one has seen in part, the rest is told, and no id promises too much', t => {
+test('resuming partway through a batch delivers exactly the remaining events', t => {
   t.is(checkWords(), undefined);
 });
 
-test('when the last reader goes, the watch of the cluster goes, too', async t => {
+test('the upstream watch closes when the last reader leaves', async t => {
   const history = new History();
   let isOver = false;
   const watch = shared(history, 0, () => {
@@ -215,7 +215,7 @@ test('when the last reader goes, the watch of the cluster goes, too', async t =>
   t.is(history.watchCount, 0);
 });
 
-test('bytes are the same for all readers, and what is kept is bounded', async t => {
+test('readers share the encoded events, and the replay buffer is bounded', async t => {
   const history = new History(100_000);
   const watch = shared(history, 0);
   const readers = Array.from({ length: 200 }, () => new Reader(0));
@@ -224,12 +224,12 @@ test('bytes are the same for all readers, and what is kept is bounded', async t 
     history.moveOn(3);
     await turn();
   }
-  await until('all are told', () => readers.every(({ seen }) => seen === 120));
+  await until('all readers are up to date', () => readers.every(({ seen }) => seen === 120));
   const [first, ...others] = readers;
   for (const other of others) {
     t.true(other.chunks.every((chunk, place) => chunk.buffer === first?.chunks[place]?.buffer));
   }
-  // Who comes back from behind what is kept is served by a watch of its own.
+  // Only a reader that is behind the replay buffer needs its own upstream watch.
   const opened = history.openedCount;
   const recent = new Reader(118);
   watch.join(recent);
@@ -238,10 +238,10 @@ test('bytes are the same for all readers, and what is kept is bounded', async t 
   const old = new Reader(3);
   watch.join(old);
   t.is(history.openedCount, opened + 1);
-  await until('it catches up', () => old.seen === 120);
+  await until('the reader catches up', () => old.seen === 120);
 });
 
-test('a reader that does not read is ended as lagging, and holds up nobody', async t => {
+test('a stalled reader is disconnected without delaying other readers', async t => {
   const history = new History(200_000);
   const watch = shared(history, 0);
   const stuck = new Reader(0);
@@ -253,13 +253,13 @@ test('a reader that does not read is ended as lagging, and holds up nobody', asy
     history.moveOn(3);
     await turn();
   }
-  await until('the other one is told everything', () => fine.seen === 90);
+  await until('the healthy reader is up to date', () => fine.seen === 90);
   t.is(stuck.ended, 'lagging');
   t.is(fine.ended, undefined);
   t.true(stuck.backlogBytes < 8 * 1024 * 1024, `${stuck.backlogBytes} bytes`);
 });
 
-test('who catches up slowly is waited for: the cluster sends no more than it takes', async t => {
+test('a slow reader applies backpressure to its catch-up watch', async t => {
   const history = new History(200_000);
   history.moveOn(300);
   const watch = shared(history, 300);
@@ -276,13 +276,13 @@ test('who catches up slowly is waited for: the cluster sends no more than it tak
   t.deepEqual(slow.revisions, expectedOf(0, 300));
 });
 
-test('who has caught up is not cut off for what is handed over at once', async t => {
+test('a reader that has caught up is not disconnected by the burst from the replay buffer', async t => {
   const history = new History(200_000);
   history.moveOn(300);
   const watch = shared(history, 250);
   watch.join(new Reader(300));
   await turn();
-  // It reads as fast as anybody, once there is a moment for it.
+  // This reader drains its whole backlog once per event-loop iteration.
   const back = new Reader(0);
   back.isStuck = true;
   watch.join(back);
@@ -295,7 +295,7 @@ test('who has caught up is not cut off for what is handed over at once', async t
   t.deepEqual(back.revisions, expectedOf(0, 300));
 });
 
-test('when the cluster cannot go on, everybody is told', async t => {
+test('an upstream error ends the stream of every reader', async t => {
   let end: ((error: ClusterError) => void) | undefined;
   const nothing = (): void => undefined;
   let isOver = false;

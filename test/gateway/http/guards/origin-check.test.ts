@@ -6,8 +6,8 @@ import { TestCluster } from '../../../fixtures/test-cluster.ts';
 import { checkHosts } from '../../known-hosts.ts';
 
 /*
- * Any page that an operator has open can make the browser send requests to 127.0.0.1. What a
- * browser sends unasked is sent here by hand, with the headers that it adds.
+ * Any page in an operator's browser can send requests to 127.0.0.1. These tests imitate such
+ * requests, including the headers that a browser adds.
  */
 
 const owner = new Owner();
@@ -46,7 +46,7 @@ function send(method: string, path: string, headers: Headers, body = ''): Promis
 }
 
 const evil = 'http://evil.example';
-/** What a page can make any browser send without being asked: these types, or none. */
+/** Content types that a page can send without a CORS preflight. */
 const simpleTypes: readonly Headers[] = [
   {},
   { 'content-type': 'text/plain' },
@@ -76,7 +76,7 @@ const writes: readonly (readonly [path: string, body: string])[] = [
   ['/put_key', '{"owned":true}'],
 ];
 
-test('no page can change anything: what browsers send unasked has no effect', async t => {
+test('browser POSTs that need no CORS preflight are rejected and change nothing', async t => {
   for (const [path, body] of writes) {
     for (const type of simpleTypes) {
       for (const page of pages) {
@@ -96,7 +96,7 @@ test('no page can change anything: what browsers send unasked has no effect', as
   t.like(members, [{ id: 'n0', voter: true, role: 'leader' }]);
 });
 
-test('a browser that asks for leave gets none', async t => {
+test('CORS preflight requests are denied', async t => {
   for (const [method, path] of [
     ['DELETE', '/v1/members/n0'],
     ['PUT', '/v1/kv/a'],
@@ -107,12 +107,12 @@ test('a browser that asks for leave gets none', async t => {
     t.is(status, 403, path);
     const leave = Object.keys(headers).filter(name => name.startsWith('access-control-'));
     t.deepEqual(leave, [], path);
-    // And one that does not ask, which none is, would be refused as well.
+    // The request is also rejected if a browser skips the preflight.
     t.is((await send(method, path, { origin: evil, 'x-gossip-raft': '1' })).status, 403, path);
   }
 });
 
-test('a page reads nothing that is kept, only whether we are alive, ready, and figures', async t => {
+test('cross-origin requests can read only the probes and metrics', async t => {
   await cluster.send('PUT', '/v1/kv/page', '<script>alert(1)</script>', {
     'content-type': 'text/html',
   });
@@ -137,7 +137,7 @@ test('a page reads nothing that is kept, only whether we are alive, ready, and f
   }
 });
 
-test('a name that somebody has pointed at this machine is refused', async t => {
+test('an unlisted Host header is rejected to prevent DNS rebinding', async t => {
   for (const host of [
     'evil.example',
     'evil.example:8000',
@@ -158,11 +158,11 @@ test('a name that somebody has pointed at this machine is refused', async t => {
   t.is((await send('GET', '/v1/kv', { host: 'localhost:8000' })).status, 200);
 });
 
-test('addresses, localhost and listed names are known, and nothing that looks like them', t => {
+test('the host check accepts IP addresses, localhost and listed names, but no lookalikes', t => {
   t.is(checkHosts(), undefined);
 });
 
-test('no answer is guessed at, and a value that is opened can do nothing', async t => {
+test('responses set nosniff, and stored HTML is served with a sandbox CSP', async t => {
   await cluster.send('PUT', '/v1/kv/html', '<script>alert(1)</script>', {
     'content-type': 'text/html',
   });
@@ -177,7 +177,7 @@ test('no answer is guessed at, and a value that is opened can do nothing', async
   t.regex(String(headers['content-security-policy']), /default-src 'none'; sandbox/);
 });
 
-test('who listens where others reach it is warned', t => {
+test('listening on a non-loopback address produces a warning', t => {
   for (const host of ['127.0.0.1', '127.8.8.8', 'localhost', '::1']) {
     t.is(exposureOf(host), undefined, host);
   }

@@ -9,7 +9,7 @@ const members = (...ids: readonly string[]): ClusterView =>
     members: ids.map(id => ({ id, reachable: true, leaseRemainingMs: 0, figures: [] })),
   }) as unknown as ClusterView;
 
-test('what was said of a server is not said any more when it is no member', async t => {
+test("a server's metrics disappear when it leaves the cluster", async t => {
   const metrics = new GatewayMetrics({
     client: { pendingBytes: 0, sent: { commands: 0, messages: 0 } },
     ...{ watches: { upstreamCount: 0 }, line: { waiterCount: 0 }, claims: { waitingCount: 0 } },
