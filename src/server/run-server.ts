@@ -42,29 +42,31 @@ import { FileKeeper } from './snapshot/scrubber.ts';
 import { SnapshotFetcher } from './snapshot/snapshot-fetcher.ts';
 import { SnapshotSource } from './snapshot/snapshot-source.ts';
 
+/** Handle of a server started by `runServer`. */
 export type RunningServer = {
   /** Writes a line into the server's log. */
   say(level: Level, text: string): void;
-  /** Where the members are, as far as this server knows. */
+  /** Returns the addresses of this server and its known peers. */
   addresses(): readonly PeerAddress[];
-  /** What the configuration file wants of the members and has not got, for whoever asks. */
+  /** Sets the descriptions of pending membership changes that this server reports in its status. */
   showOpenChanges(sentences: readonly string[]): void;
   /**
-   * All servers of this machine are about to stop: whatever becomes of the others from now on is no
-   * news, and nobody is there to lead instead.
+   * Stops taking part in consensus. Call it on every server before stopping a whole cluster, so
+   * that none logs lost peers or waits for a leadership transfer.
    */
   silence(): void;
+  /** Shuts the server down gracefully. A leader transfers leadership first. Idempotent. */
   stop(): Promise<void>;
 };
 
-/** A restart reads a segment at a time, so this is also what it needs of memory. */
+/** Recovery reads one segment at a time, so this also bounds its memory use. */
 const segmentMaxBytes = 64 * mebibyte;
-/** A port may be held for a moment by an outgoing connection, or by who is just being stopped. */
+/** An outgoing connection or an exiting process may hold the port briefly. */
 const listenRetryMs = 5000;
-/** A silent link is given up after this many election timeouts. */
+/** A peer connection is closed after this many election timeouts without traffic. */
 const silenceTimeouts = 3;
 
-/** Starts one server of the cluster. Throws a StartupError with one sentence when it cannot. */
+/** Starts one server of the cluster. Throws a StartupError if it cannot start. */
 export async function runServer(options: ServerOptions): Promise<RunningServer> {
   assertPosixPlatform('running a server');
   assertServerOptions(options);
@@ -122,7 +124,7 @@ export async function runServer(options: ServerOptions): Promise<RunningServer> 
   };
 }
 
-/** Whoever starts a server in a program of its own may try again: nothing is left open. */
+/** Runs a startup step and cleans up if it fails, so that an embedding program can retry. */
 async function orClose<Started>(
   start: () => Started | Promise<Started>,
   close: () => Promise<void>,
@@ -146,7 +148,6 @@ function notePersisted(
   context.host.dispatch({ type: 'persisted', logGeneration, index });
 }
 
-/** What whoever has started the server may do with it. */
 const doorsOf = (
   context: ServerContext,
   endpoint: PeerAddress,
@@ -160,7 +161,7 @@ const doorsOf = (
   silence: () => silence(context),
 });
 
-/** What it follows is there before it, and goes after it. */
+/** Opens the SQLite mirror if enabled. It reads the log, so close it before the storage. */
 async function databaseFor(
   { hasDatabase, dataRoot, nodeId }: ServerOptions,
   { context: { applyLoop, log }, standing }: Wired,
@@ -170,7 +171,7 @@ async function databaseFor(
   return DatabaseRecords.open({
     path: join(dataRoot, nodeId, 'raft.db'),
     sources: { applyLoop, log, standing },
-    onFailure: problem => eventLog.say('warn', `raft.db is not written any more: ${problem}`),
+    onFailure: problem => eventLog.say('warn', `stopped writing raft.db: ${problem}`),
   });
 }
 
@@ -194,7 +195,7 @@ type Storage = ServerStorage<LoadedState>;
 type Wired = {
   readonly context: ServerContext;
   readonly services: Parameters<typeof startGrpcServer>[1];
-  /** Breaks off what waits for other servers. */
+  /** Cancels snapshot and journal downloads in flight. */
   readonly breakOff: () => void;
   readonly keeper: FileKeeper;
   readonly standing: View;
@@ -263,7 +264,7 @@ function wire(
   };
 }
 
-/** The members are at other addresses now, or are others. */
+/** Updates peer connections and listen addresses after a membership change. */
 function useAddresses(standing: View, transport: Transport, places: ListeningPlaces): void {
   transport.follow(peerAddresses(standing));
   places.follow(standing);
@@ -295,7 +296,7 @@ function transportFor(
   return { transport: troubled.transport, service, troubles: troubled.counts };
 }
 
-/** Snapshots in files, and those of the others over gRPC. */
+/** Creates a store that saves snapshots to files and fetches them from peers over gRPC. */
 function snapshotStoreFor(
   { dataRoot, nodeId }: ServerOptions,
   { archive, loaded }: Storage,
@@ -313,7 +314,7 @@ function snapshotStoreFor(
   });
   return {
     save: (position, records, isStopped) => {
-      // What the snapshot covers is not applied again after a kill: its lines would be nowhere.
+      // Entries in the snapshot are not replayed after a crash, so their lines must be written now.
       textRecords?.flush();
       const header = { ...standing.cluster, position, commandLevel: loaded.state.level };
       return writeSnapshot(nodeFileSystem, directory, header, records, isStopped);
@@ -343,7 +344,7 @@ const keeperFor = (
     say: (level, text) => eventLog.say(level, text),
   });
 
-/** Only the first one counts: what fails after it fails because of it. */
+/** Reports only the first fatal error, because later ones are consequences of it. */
 function fatalHandler(options: ServerOptions, eventLog: EventLog): (sentence: string) => void {
   let isOver = false;
   return sentence => {
@@ -381,7 +382,7 @@ async function close(
   context.host.stop();
   const kept = keeper.stop();
   breakOff();
-  // Before anything is waited for: who connects to a host that has stopped gets no answer.
+  // Close the network first: a client that connected to the stopped host would get no response.
   await context.transport.close();
   await grpc?.close();
   await kept;

@@ -11,22 +11,27 @@ import type { LoadedConfiguration } from '../../config/load-configuration.ts';
 import type { LogFormat } from '../../logging/event-log.ts';
 import type { Troubles } from '../../transport/peer/fault-injection.ts';
 
+/** Options of `runServer`. */
 export type ServerOptions = {
+  /** ID of this server. It must be a key of `configuration.nodes`. */
   readonly nodeId: string;
+  /** The cluster configuration, as returned by `loadConfiguration`. */
   readonly configuration: LoadedConfiguration;
-  /** Holds the folders of all servers that run here. */
+  /** Parent of the data directory. The server stores its data in `<dataRoot>/<nodeId>`. */
   readonly dataRoot: string;
+  /** Format of log lines: `text` or `json`. */
   readonly logFormat: LogFormat;
+  /** Per-process settings, such as debug logging, that are not in the cluster configuration. */
   readonly settings: ServerSettings;
-  /** Whether records for people are kept: the log, the term and the events as text. */
+  /** Whether to mirror the applied log, the term and vote, and protocol events to text files. */
   readonly hasTextRecords: boolean;
-  /** Whether `raft.db` is kept, for people who ask with SQL. */
+  /** Whether to mirror jobs and recent log entries to the SQLite file `raft.db`. Default: false. */
   readonly hasDatabase?: boolean;
-  /** Misfortune that is wanted; undefined: none. */
+  /** Network faults to inject, for tests and demonstrations. Default: none. */
   readonly troubles?: Troubles | undefined;
-  /** The server cannot go on; the text tells the operator why. */
+  /** Called once if the server cannot continue, with a message for the operator. */
   readonly onFatal: (sentence: string) => void;
-  /** The server was removed from the cluster, and has said so. */
+  /** Called after the server has been removed from the cluster. */
   readonly onRemoved: () => void;
 };
 

@@ -18,7 +18,7 @@ import { memoryBudgetBytes, tailBudgetBytes } from '../core/memory-budget.ts';
 import type { LoadedState } from '../snapshot/load-state.ts';
 import { machineClock } from './environment.ts';
 
-/** The replica as its disk and the configuration make it. */
+/** Creates the consensus replica from the persisted state and the configuration. */
 export function bootReplica(
   configuration: LoadedConfiguration,
   nodeId: string,
@@ -55,11 +55,14 @@ export function bootReplica(
   });
 }
 
-/** Servers that were restored from a backup found a cluster only with those of the same one. */
+/**
+ * Suffix for the members hash, so that only servers restored from the same backup can bootstrap a
+ * cluster together.
+ */
 const originOf = (config: Config | undefined, { position, origin }: LoadedState): string =>
   config === undefined && position.index > 0 ? `-${position.index}-${origin ?? ''}` : '';
 
-/** Data directories of version 0.1 know no addresses: the file does. */
+/** Fills in member addresses from the configuration file: version 0.1 did not store them. */
 function withAddresses(
   config: Config | undefined,
   listed: readonly ListedServer[],
@@ -73,7 +76,7 @@ function withAddresses(
   return { ...config, members };
 }
 
-/** Quartz clocks are off by 0.01 %, but daemons that mend the time slew them: chrony by 8.3 %. */
+/** Quartz clocks drift by about 0.01%, but NTP daemons slew them: chrony by up to 8.3%. */
 const clockDriftMax = 0.1;
 
 const timingsFor = ({ timing }: LoadedConfiguration): Timings => ({

@@ -7,7 +7,7 @@ import type { ServerOptions } from '../core/server-options.ts';
 import { TextRecords } from '../mirrors/text-mirror.ts';
 import type { LoadedState } from '../snapshot/load-state.ts';
 
-/** Undefined where nobody wants them. */
+/** Creates the text mirror, or returns undefined if it is disabled. */
 export function textRecordsFor(
   { hasTextRecords, dataRoot, nodeId }: ServerOptions,
   storage: ServerStorage<LoadedState>,
@@ -28,6 +28,6 @@ export function textRecordsFor(
       commitIndex: standing.commit.index,
       vote: standing.vote,
     }),
-    onFailure: ({ message }) => eventLog.say('warn', `no more text records: ${message}`),
+    onFailure: ({ message }) => eventLog.say('warn', `stopped writing text records: ${message}`),
   });
 }

@@ -1,18 +1,18 @@
 import { DamagedFile } from '../../storage/fs/frames.ts';
 
 const diskReasons: Readonly<Record<string, string>> = {
-  ENOSPC: 'the disk is full; make room and start again',
-  EIO: 'the disk reports an error; check it before you start again',
-  EROFS: 'the file system is read-only; mend it and start again',
-  EDQUOT: 'the quota is used up; make room and start again',
+  ENOSPC: 'the disk is full; free some space and restart the server',
+  EIO: 'the disk reported an I/O error; check it before restarting the server',
+  EROFS: 'the file system is read-only; remount it read-write and restart the server',
+  EDQUOT: 'the disk quota is exceeded; free some space and restart the server',
 };
 
-/** Why the disk cannot be used, and what to do. */
+/** Formats a storage error as a message that names the cause and the remedy. */
 export function diskSentence(error: Error, where: string): string {
   if (error instanceof DamagedFile) {
-    return `${error.message}: check the disk, and start again; what is lost comes from the others`;
+    return `${error.message}: check the disk and restart the server; it recovers lost data from ` + 'its peers';
   }
   const { code } = error as NodeJS.ErrnoException;
   const reason = diskReasons[code ?? ''] ?? `${error.message}; check the disk`;
-  return `cannot write to ${where}: ${reason}. Nothing that was acknowledged is lost`;
+  return `cannot write to ${where}: ${reason}. No acknowledged write was lost`;
 }

@@ -5,16 +5,14 @@ import { timerMaxMs } from '../../common/types.ts';
 import type { MonotonicMs, WallMs } from '../../consensus/state/types.ts';
 import type { Clock, Timers } from '../../host/core/environment.ts';
 
-/** The clocks of this machine. */
 export const machineClock: Clock = {
   monotonicNow: () => performance.now() as MonotonicMs,
   wallNow: () => Date.now() as WallMs,
 };
 
-/** The timers of this process. */
 export const processTimers: Timers = {
   after(delayMs, run) {
-    // A timer that is early has nothing to do yet.
+    // Round up: a timer that fired before the deadline would find nothing to do.
     const timer = setTimeout(run, Math.min(timerMaxMs, Math.ceil(delayMs)));
     return () => clearTimeout(timer);
   },
@@ -25,7 +23,7 @@ export const processTimers: Timers = {
   },
 };
 
-/** What a host is given by the machine on which it runs. */
+/** The production clock, timers and calendar for `createHost`. */
 export const realWorld = {
   clock: machineClock,
   timers: processTimers,

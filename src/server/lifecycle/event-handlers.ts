@@ -11,9 +11,9 @@ import type { TextRecords } from '../mirrors/text-mirror.ts';
 import type { ServiceRecords } from '../services/service-records.ts';
 import { diskSentence } from './disk-error-message.ts';
 
-/* What a server tells people, and whom its parts tell what happens. */
+/* Callbacks that connect the host and the transport to the rest of the server. */
 
-/** People are told of what happens, in the log and in the text records. */
+/** Creates the observer that forwards host events to the server log and the mirrors. */
 export const observerFor = (
   standing: View,
   eventLog: EventLog,
@@ -36,13 +36,13 @@ export const observerFor = (
   },
   snapshotSaved: ({ index }, { sizeBytes }, tookMs) => {
     const size = `${(sizeBytes / mebibyte).toFixed(1)} MiB`;
-    eventLog.say('info', `snapshot of entry ${index}: ${size} in ${Math.round(tookMs)} ms`);
+    eventLog.say('info', `saved a snapshot at index ${index}: ${size} in ${Math.round(tookMs)} ms`);
   },
   snapshotFailed: ({ message }) =>
-    eventLog.say('warn', `the log cannot be cut: ${message}; the next snapshot tries it again`),
+    eventLog.say('warn', `log compaction failed: ${message}; retrying at the next snapshot`),
 });
 
-/** What comes over the wire. */
+/** Creates the listener that turns transport callbacks into consensus events. */
 export const listenerFor = (
   dispatch: (event: Event) => void,
   foreigners: Foreigners,
@@ -58,7 +58,7 @@ export const listenerFor = (
   refused: (address, reason) => eventLog.refused(address, reason),
 });
 
-/** What the host needs of the server around it. */
+/** Creates the listener for membership changes and fatal errors of the host. */
 export const hostListenerFor = (
   options: ServerOptions,
   followMembers: () => void,
@@ -73,7 +73,7 @@ export const hostListenerFor = (
 
 function leaveBehind(options: ServerOptions, eventLog: EventLog): void {
   const directory = join(options.dataRoot, options.nodeId);
-  const advice = 'started and added again, the server comes back with it';
-  eventLog.say('info', `its data is still in ${directory}: ${advice}`);
+  const advice = 'to rejoin, start the server and add it to the cluster again';
+  eventLog.say('info', `the removed server's data is still in ${directory}: ${advice}`);
   options.onRemoved();
 }

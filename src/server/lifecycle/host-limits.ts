@@ -3,7 +3,7 @@ import type { Retention } from '../../storage/archive/journal-archive.ts';
 
 const hourMs = 60 * 60 * 1000;
 
-/** What the configuration file says of limits and retention, in the words of the host. */
+/** Converts the configured limits and retention to options of `createHost`. */
 export const hostLimits = (configuration: LoadedConfiguration) => {
   const { limits } = configuration;
   const history = {

@@ -5,19 +5,22 @@ import type { EventLog } from '../../logging/event-log.ts';
 import type { GrpcServer } from '../../transport/grpc/grpc-server.ts';
 import { movedAddress } from './peer-addresses.ts';
 
-/** How long it keeps listening at the old address, for those who have not heard of the new one. */
+/**
+ * How long the old address stays open after a move, for peers that have not learned the new one.
+ */
 const movingMs = 30_000;
 
 /**
- * Where this server listens: where its file says, and where the cluster believes it to be. So a
- * changed address costs no connection, and an old file makes no server unreachable.
+ * Listens on the address in the configuration file, and also on the address in the cluster
+ * membership if the server was moved. A move therefore drops no connections, and a stale
+ * configuration file cannot make the server unreachable.
  */
 export class ListeningPlaces {
   readonly #self: NodeId;
   readonly #eventLog: EventLog;
   #grpc: GrpcServer | undefined;
   readonly #open = new Set<string>();
-  /** Where the cluster has moved us to. */
+  /** The address that a membership change has moved this server to. */
   #wanted: string | undefined;
   #leaving: NodeJS.Timeout | undefined;
 
@@ -32,18 +35,18 @@ export class ListeningPlaces {
     this.follow(view);
   }
 
-  /** To be called whenever the configuration has changed. */
+  /** Starts listening on a new address if needed. Call it after every membership change. */
   follow(view: View): void {
     const moved = movedAddress(view, this.#self);
     const address = moved === undefined ? undefined : formatAddress(parseAddress(moved));
     if (this.#grpc === undefined || address === undefined || address === this.#wanted) return;
     this.#wanted = address;
-    // Somebody may be sent back to where it has not left yet.
+    // The server may be moving back to an address that is about to be closed.
     clearTimeout(this.#leaving);
     this.#moveTo(this.#grpc, address).catch((error: Error) => {
       this.#open.delete(address);
       if (this.#wanted === address) this.#wanted = undefined;
-      this.#eventLog.say('warn', `the cluster knows this server at ${address}: ${error.message}`);
+      this.#eventLog.say('warn', `cannot move to this server's new address ${address}: ${error.message}`);
     });
   }
 

@@ -4,7 +4,7 @@ import type { View } from '../../consensus/index.ts';
 import { memberOf } from '../../consensus/state/quorum.ts';
 import type { NodeId } from '../../consensus/state/types.ts';
 
-/** Where the peers are, as the cluster knows them or our file lists them. */
+/** Resolves peer addresses from the cluster membership and the configuration file. */
 export function peerAddresses({ peers, newestConfig, identity }: View): PeerAddress[] {
   const listed = new Map(
     identity.listedServers.map(({ id, address }) => [id, parseAddress(address)]),
@@ -16,7 +16,7 @@ export function peerAddresses({ peers, newestConfig, identity }: View): PeerAddr
   });
 }
 
-/** Where this server has moved to; undefined when it is where its file says. */
+/** Returns the address that a membership change has moved this server to, if any. */
 export function movedAddress({ newestConfig, identity }: View, self: NodeId): string | undefined {
   const member = memberOf(newestConfig, self);
   const isOurs = member?.directoryId === identity.directoryId && member.hasMoved;

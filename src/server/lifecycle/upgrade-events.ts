@@ -7,8 +7,8 @@ import type { LoadedState } from '../snapshot/load-state.ts';
 import { processTimers } from './environment.ts';
 
 /**
- * Takes up what an old version has left in the directory. What is returned lets the host say
- * when all of it is upgraded.
+ * Prepares a data directory written by version 0.1 for its upgrade. Call the returned function with
+ * the host to log when the upgrade completes.
  */
 export async function takeUpOldData(
   { loaded: { state }, log, archive }: ServerStorage<LoadedState>,
@@ -19,8 +19,7 @@ export async function takeUpOldData(
   await findOldPlaces(sources);
   eventLog.say(
     'info',
-    `the data directory is of an older version: it is upgraded to ${version} as soon as ` +
-      'all servers run it; until then reads and writes are refused',
+    `the data directory was written by an older version and will be upgraded to ${version} ` + 'once all servers run that version; until then reads and writes are rejected',
   );
   return host => tellWhenUpgraded(host, eventLog);
 }
@@ -28,7 +27,7 @@ export async function takeUpOldData(
 function tellWhenUpgraded({ requests, applyLoop }: CreatedHost, eventLog: EventLog): void {
   const { state } = applyLoop;
   const end = requests.onAdvance(() => {
-    // Before the first command of all, nobody knows yet.
+    // The format of the state is unknown until the first command has been applied.
     if (state.old !== undefined || state.clock.term === 0) return;
     end();
     eventLog.say('info', `the data is upgraded, as of log entry ${state.appliedIndex}`);

@@ -4,7 +4,7 @@ import { commandTexts } from '../../machines/runtime/command-text.ts';
 import { isOldCommand } from '../../machines/runtime/legacy/old-command.ts';
 import { oldCommandText } from '../../machines/runtime/legacy/old-text.ts';
 
-/** What an entry of the log says, for people: a line for each of those who share it. */
+/** Formats a log entry as text, with one line for each request batched in it. */
 export function entryTexts({ kind, payload }: Pick<Entry, 'kind' | 'payload'>): readonly string[] {
   if (kind === 'noop') return ['NO-OP'];
   return isOldCommand(payload) ? [oldCommandText(payload)] : commandTexts(decodeCommand(payload));

@@ -1,7 +1,7 @@
 import type { ByteString } from '../../common/codec/byte-string.ts';
 import type { JobState } from '../../machines/jobs/job.ts';
 
-/* What the thread that writes raft.db is told: rows, as parts of one transaction. */
+/* Messages between the SQLite mirror and the worker thread that writes raft.db. */
 
 export type JobRow = {
   readonly number: number;
@@ -31,11 +31,11 @@ export type EntryRow = {
   readonly kind: 'noop' | 'command';
   readonly wallMs: number;
   readonly sizeBytes: number;
-  /** Undefined: too large for anybody to read it as a line. */
+  /** Undefined if the entry is too large to show as text. */
   readonly payload: Uint8Array | undefined;
 };
 
-/** With which a transaction ends: what is true for all that it has written. */
+/** The rows that are written just before a transaction commits. */
 export type DatabaseEnd = {
   readonly meta: {
     readonly term: number;
@@ -45,22 +45,22 @@ export type DatabaseEnd = {
   };
   readonly entries: readonly EntryRow[];
   readonly queues: readonly QueueRow[];
-  /** There are no others. */
+  /** If true, `queues` replaces the whole table. */
   readonly areAllQueues: boolean;
 };
 
 export type DatabaseBatch = {
-  /** All that is there is written anew; what was begun before and has not ended is forgotten. */
+  /** Starts a full rebuild: rolls back any open transaction and deletes the existing rows. */
   readonly isAnew: boolean;
   readonly jobs: readonly JobRow[];
-  /** Numbers of jobs that are gone. */
+  /** Numbers of the jobs to delete. */
   readonly removed: readonly number[];
-  /** Undefined: more of this transaction follows. */
+  /** Undefined if more batches of this transaction follow. */
   readonly end: DatabaseEnd | undefined;
 };
 
-/** What the thread answers: it is ready, a batch is written, or it cannot go on. */
+/** The thread's reply after startup and after each batch. `problem` is set on failure. */
 export type DatabaseAnswer = { readonly problem: string | undefined };
 
-/** So many of the newest entries are kept. */
+/** Number of recent log entries kept in the `raft_log` table. */
 export const entryRowsMax = 10_000;

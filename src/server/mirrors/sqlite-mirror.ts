@@ -17,9 +17,9 @@ import {
 } from './sqlite-batch.ts';
 
 const writeIntervalMs = 200;
-/** The machine keeps some ten thousand events, and one entry may make as many. */
+/** Poll often: the job event history is bounded, and one large entry can overwrite most of it. */
 const lookIntervalMs = 25;
-/** To hand over more at a time would hold up the server. */
+/** Larger batches would block the event loop while they are copied to the thread. */
 const jobsPerBatch = 1000;
 const jobsMaxBytes = mebibyte;
 const entriesMaxBytes = mebibyte;
@@ -29,32 +29,32 @@ const entryTextMaxBytes = 64 * 1024;
 type Sources = Pick<HostContext, 'applyLoop' | 'log'> & { readonly standing: View };
 
 /**
- * `raft.db`: what a server holds, for people who ask with SQL. It follows what was applied, and is
- * never read back: at a start, all of it is written anew in one transaction.
+ * Mirrors jobs, queues and recent log entries to `raft.db` for inspection with SQL. The server
+ * never reads the file back; the rows are rebuilt from the state after a restart.
  */
 export class DatabaseRecords {
   readonly #sources: Sources;
   readonly #thread: Worker;
   readonly #onFailure: (problem: string) => void;
-  /** However it ends: it may have died long ago. */
+  /** Resolves when the thread exits, even if it crashed long before `close`. */
   readonly #ended: Promise<void>;
   readonly #timers: readonly NodeJS.Timeout[];
   #isBusy = false;
-  /** The next event of the jobs that was not looked at yet. */
+  /** Index of the next job event to process. */
   #event = 0;
-  /** What has changed since it was written: numbers of jobs, and names of queues. */
+  /** Numbers of the jobs that have changed since the last write. */
   readonly #changed = new Set<number>();
   readonly #changedQueues = new Set<string>();
-  /** The settings of queues as they were written. */
+  /** The queue settings as of the last write. */
   #configured: JobsState['configured'] | undefined;
-  /** All jobs are to be written anew: at a start, after a snapshot, when events were missed. */
+  /** Set when job events were missed, as after loading a snapshot: all jobs must be rewritten. */
   #isLost = false;
-  /** While they are: the next one. */
+  /** During a rebuild, the number of the next job to write. */
   #from: number | undefined;
   #entry = 0;
-  /** What the last transaction has told, if it told all. */
+  /** Term, vote and indexes of the last transaction, or empty if it left entries unwritten. */
   #written = '';
-  /** A transaction is under way. */
+  /** True while the current transaction has more batches to send. */
   #hasMore = false;
 
   /** Throws a StartupError when the file cannot be written. */
@@ -98,7 +98,7 @@ export class DatabaseRecords {
       if (this.#hasMore) setImmediate(() => this.#turn());
       return;
     }
-    // Somebody writes into it, or holds it: whatever was missed comes when it is free.
+    // Another process holds the database lock. Rebuild once it is released.
     if (/locked|busy/i.test(problem)) {
       this.#isLost = true;
       this.#written = '';
@@ -195,7 +195,7 @@ export class DatabaseRecords {
     return { meta, entries, ...queues };
   }
 
-  /** Those that have changed; or all, when somebody has said something of one. */
+  /** Returns rows for the changed queues, or for all queues if any queue settings have changed. */
   #queues(): Pick<DatabaseEnd, 'queues' | 'areAllQueues'> {
     const { table, configured } = this.#jobs;
     const areAllQueues = configured !== this.#configured;
@@ -213,7 +213,7 @@ export class DatabaseRecords {
     return { queues, areAllQueues };
   }
 
-  /** The newest that were not written yet; when they are large, some of them. */
+  /** Reads the recent log entries that are not written yet, up to a size limit per call. */
   async #newEntries(appliedIndex: number): Promise<readonly EntryRow[]> {
     const { log } = this.#sources;
     this.#entry = Math.max(this.#entry, appliedIndex - entryRowsMax + 1, log.firstIndex);

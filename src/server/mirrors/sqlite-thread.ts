@@ -15,11 +15,11 @@ import {
 } from './sqlite-batch.ts';
 
 /*
- * Writes raft.db, in a thread of its own: no peer waits for it. The file can be made anew from the
- * log at any time, so it is never synced; whoever kills the process loses the last transaction.
+ * Worker thread that writes raft.db, so that SQLite never blocks the server's event loop. The file
+ * can always be rebuilt, so it is not fsynced, and a crash may lose the last transaction.
  */
 
-/** Raised with every change of the tables: a file of another version is made anew. */
+/** Increment on every schema change. A file with a different version is recreated. */
 const schemaVersion = 1;
 const counts = jobStates.map(state => `${state} INTEGER NOT NULL`).join(', ');
 const schema = `
@@ -37,12 +37,12 @@ const schema = `
   PRAGMA user_version = ${schemaVersion};`;
 
 const path: string = workerData;
-/** Somebody else may write into it for a while. */
+/** How long to wait for a lock held by another process. */
 const lockPatienceMs = 5000;
 const answer = (problem?: string): void =>
   parentPort?.postMessage({ problem } satisfies DatabaseAnswer);
 
-/** A file that is no database, is damaged, or has other tables, is made anew. */
+/** Opens the database. Recreates it if it is corrupt or has a different schema version. */
 function open(): Database.Database {
   try {
     const database = new Database(path, { timeout: lockPatienceMs });

@@ -26,28 +26,28 @@ import { measureLogPrefix } from './text-log-prefix.ts';
 const flushIntervalMs = 50;
 /** Flush early beyond this many bytes of entries: their text takes several times as much heap. */
 const pendingMaxBytes = mebibyte;
-/** What clients have written is nobody else's business. */
+/** Readable only by the owner, because the files contain client data. */
 const fileMode = 0o600;
-/** Beyond this the dump begins anew, and the one before is kept. */
+/** Size at which dump.txt is rotated. One previous file is kept. */
 const dumpMaxBytes = 10 * mebibyte;
 
 /** Size at which logs.txt is rotated, because every start scans it. */
 const logMaxBytes = 256 * mebibyte;
 
-/** In the place of entries that came in a snapshot, or stand in an older file. */
+/** Starts a line that stands for entries covered by a snapshot or a rotated file. */
 export const snapshotWord = 'SNAPSHOT';
 
-/** How much of an operation the dump shows; the log shows all of it. */
+/** Operations are truncated to this length in dump.txt. logs.txt has them in full. */
 const operationMaxLength = 200;
 
-/** What metadata.txt tells. */
+/** The contents of metadata.txt. */
 export type TermRecord = {
   readonly term: Term;
   readonly commitIndex: LogIndex;
   readonly vote: NodeId | undefined;
 };
 
-/** By the digits of its name, unless another server with the same ones stands before it. */
+/** Uses the digits of the server's ID, or the full ID if an earlier server has the same digits. */
 function folderName(options: { readonly self: string; readonly servers?: readonly string[] }) {
   const { self, servers = [] } = options;
   const first = servers.find(server => numberOf(server) === numberOf(self)) ?? self;
@@ -55,9 +55,9 @@ function folderName(options: { readonly self: string; readonly servers?: readonl
 }
 
 /**
- * Files for people who want to read what a server does: the applied log, its term and vote, and the
- * protocol's events. Derived from the log and never its source: at a start, what is applied anew is
- * written anew.
+ * Writes human-readable copies of the applied log (logs.txt), the term and vote (metadata.txt) and
+ * protocol events (dump.txt). They are never used for recovery: entries that are replayed after a
+ * restart are written again.
  */
 export class TextRecords {
   readonly #sentences: ProtocolSentences;
@@ -65,28 +65,28 @@ export class TextRecords {
   readonly #standing: () => TermRecord;
   readonly #timer: NodeJS.Timeout;
   readonly #onFailure: (error: Error) => void;
-  /** What has happened is put into words when it is written: no answer waits for that. */
+  /** Formatting work, deferred to the next flush so that it does not delay responses. */
   #notes: (() => void)[] = [];
   #logLines: string[] = [];
   #dumpLines: string[] = [];
   #pendingBytes = 0;
   #metadata = '';
-  /** The entry that was put into words last. */
+  /** Position of the last formatted entry. */
   #last = { index: 0, term: 0 };
   #hasFailed = false;
 
   constructor(options: {
     readonly self: NodeId;
-    /** The folder of the server's records lies in here. */
+    /** Parent of the `logs_node_N` directory. */
     readonly root: string;
-    /** All servers that may have theirs there, too, in the order of the file. */
+    /** All servers that may share `root`, in the order of the configuration file. */
     readonly servers?: readonly string[];
     readonly standing: () => TermRecord;
-    /** Entries that are not applied again: their lines, one each, are there already. */
+    /** Number of entries that will not be replayed. Their existing lines are kept. */
     readonly lineCount: number;
-    /** The data directory is empty: what the old lines tell of is nowhere else here. */
+    /** True if the data directory is empty, so an existing logs.txt is the only local copy. */
     readonly isNew: boolean;
-    /** The old lines are kept in that file. */
+    /** Called with the path under which an existing logs.txt was preserved. */
     readonly onKept: (path: string) => void;
     readonly onFailure: (error: Error) => void;
   }) {
@@ -103,7 +103,7 @@ export class TextRecords {
     this.#note(() => this.#say(event));
   }
 
-  /** A client has asked this leader for what is to stand in the log. */
+  /** Records that this leader has received a command from a client. */
   requested(command: Command): void {
     this.#note(() => {
       for (const text of commandTexts(command)) {
@@ -112,7 +112,7 @@ export class TextRecords {
     });
   }
 
-  /** An entry has been applied: one line for each of those who share it. */
+  /** Records an applied entry, with one line for each request batched in it. */
   applied(entry: Entry, items: readonly AppliedItem[], isLeader: boolean): void {
     this.#note(() => {
       const { term, index } = entry;
@@ -127,7 +127,7 @@ export class TextRecords {
     if (this.#pendingBytes > pendingMaxBytes) this.flush();
   }
 
-  /** A snapshot has taken the place of the entries up to `index`: there is one line for all. */
+  /** Records, in a single line, that a snapshot has replaced the entries up to `index`. */
   skippedTo(index: number, term: number): void {
     this.#note(() => {
       this.#last = { index, term };
@@ -152,11 +152,11 @@ export class TextRecords {
     return join(this.#folder, name);
   }
 
-  /** The file that the old lines are in now, if they are kept aside. */
+  /** Prepares the files. Returns the new path of the previous logs.txt if it was preserved. */
   #begin(lineCount: number, isNew: boolean): string | undefined {
     try {
       makeFolder(this.#folder);
-      // Files from before this rule, too: they hold what people have written.
+      // Existing files may have looser permissions, and they contain client data too.
       for (const name of readdirSync(this.#folder)) {
         if (name.endsWith('.txt')) chmodSync(this.#path(name), fileMode);
       }
@@ -172,15 +172,14 @@ export class TextRecords {
     } catch (error) {
       const { code } = error as NodeJS.ErrnoException;
       throw new StartupError(
-        `the records in ${this.#folder} cannot be written (${code}); ` +
-          'mend the permissions, or start without --text-records',
+        `cannot write text records to ${this.#folder} (${code}); fix the permissions, or ` + 'start without --text-records',
       );
     }
   }
 
   /**
-   * Whatever has happened is in the files, or nothing will be any more: the records serve people,
-   * and a server that can still serve the cluster does so without them.
+   * Writes all pending lines. A failure disables the mirror permanently but does not stop the
+   * server, because the files are only a diagnostic aid.
    */
   flush(): void {
     if (this.#hasFailed) return;
@@ -212,12 +211,12 @@ export class TextRecords {
     return rotateIfFull(this.#path(`${name}.txt`), this.#path(`${name}.1.txt`), maxBytes);
   }
 
-  /** The older file is kept until this one is as long. */
+  /** Starts a new logs.txt after rotation, with a marker for the entries that precede it. */
   #beginLogAnew({ index, term }: { readonly index: number; readonly term: number }): void {
     this.#write('logs.txt', `${snapshotWord} ${index} ${term}\n`);
   }
 
-  /** One for each time: what is kept aside is never written over. */
+  /** Renames logs.txt to an unused name, so that no earlier copy is overwritten. */
   #keepAside(): string {
     let path = this.#path('logs.before.txt');
     for (let count = 2; existsSync(path); count += 1) path = this.#path(`logs.before.${count}.txt`);
@@ -241,8 +240,8 @@ export class TextRecords {
     if (text === this.#metadata) return;
     const isAsLong = Buffer.byteLength(text) === Buffer.byteLength(this.#metadata);
     this.#metadata = text;
-    // A file that is replaced is brought to the disk at once: the server would stand still for
-    // that twenty times a second.
+    // Overwrite in place if possible. Replacing a file makes the file system flush it, which would
+    // block the event loop twenty times a second.
     if (isAsLong && existsSync(this.#path('metadata.txt'))) {
       writeFileSync(this.#path('metadata.txt'), text, { flag: 'r+' });
       return;
@@ -255,7 +254,7 @@ export class TextRecords {
 const shortened = (operation: string): string =>
   operation.length <= operationMaxLength ? operation : `${operation.slice(0, operationMaxLength)}…`;
 
-/** What a reader of the log must know to leave the line out. */
+/** Returns the prefix that marks a request without effect, so that readers can skip its line. */
 function effectWord(item: AppliedItem | undefined): string {
   if (item === undefined || item.hadEffect) return '';
   const { type } = item.result;

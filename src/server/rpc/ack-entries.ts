@@ -10,7 +10,7 @@ import { endWith } from './end-stream.ts';
 import type { Streaming } from './handlers.ts';
 import { notLeader, refused } from './rejections.ts';
 
-/** AckEntries: the results of a session's commands, as they are applied at the leader. */
+/** Handles AckEntries: streams the results of a session's commands as the leader applies them. */
 export const ackEntries =
   (context: ServerContext): Streaming<AckRequest, AckEntriesReply> =>
   call => {
@@ -54,13 +54,13 @@ function encodeOrEmpty(context: ServerContext, result: Result): Buffer {
 
 function refusalOfSession({ host }: ServerContext, sessionId: number): Refused | undefined {
   if (!Number.isSafeInteger(sessionId)) {
-    return refused('REFUSAL_INVALID', 'there is no such session');
+    return refused('REFUSAL_INVALID', 'the session ID must be a safe integer');
   }
   const { role, leader } = host.view();
   return role === 'leader' ? undefined : notLeader(leader);
 }
 
-/** Everybody who asks is told of it, and people are sent there. */
+/** Validates the endpoint that a gateway advertises, because other clients are directed to it. */
 function credible({ host, nodeId }: ServerContext, door: Door | null | undefined): Door | null {
   const { url = '', server } = door ?? {};
   const isMember = [undefined, nodeId, ...host.view().peers].includes(server as NodeId);

@@ -12,14 +12,14 @@ type AckMessage = {
   readonly result: Buffer;
 };
 
-/** Answers that may wait for a client that does not read. */
+/** Maximum size of the responses buffered for a client that is not reading. */
 const backlogMaxBytes = 16 * mebibyte;
 const ackOverheadBytes = 64;
 
 /**
- * Joins the acknowledgements of one turn into one message. While something waits for its commit it
- * says at least once per interval that this server is there: an entry of megabytes takes its time
- * on a slow link, and its client would take the leader for dead, and send it once more.
+ * Batches acknowledgements that are produced together into one message. While a commit is pending,
+ * it also sends keep-alives. A large entry can take long to replicate over a slow link, and the
+ * client would otherwise presume the leader dead and resend it.
  */
 export class AckStream {
   readonly #call: ServerWritableStream<AckRequest, AckEntriesReply>;
@@ -38,7 +38,7 @@ export class AckStream {
       if (!this.#hasSpoken && options.isBusy()) this.#write([]);
       this.#hasSpoken = false;
     }, options.intervalMs);
-    // Empty, and at once: whoever waits for it knows that nothing will be missed.
+    // The initial empty message confirms the subscription: no later acknowledgement is missed.
     this.#write([]);
   }
 
@@ -47,7 +47,7 @@ export class AckStream {
     if (this.#acks.length === 1) queueMicrotask(() => this.#flush());
   }
 
-  /** The last word. */
+  /** Ends the stream with the given reason. */
   end(ended: Refused): void {
     this.stop();
     endWith(this.#call, { ended });
@@ -66,7 +66,7 @@ export class AckStream {
   #write(acks: AckMessage[]): void {
     if (!this.#writer.isOpen) return;
     this.#hasSpoken = true;
-    // A client that does not read finds out by trying again; its memory is not ours to lend.
+    // Disconnect a client that does not read, to bound memory. It gets its results by retrying.
     if (this.#writer.waitingBytes > backlogMaxBytes) this.#call.end();
     else this.#writer.write({ acks }, sizeOf(acks));
   }

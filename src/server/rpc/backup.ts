@@ -24,8 +24,9 @@ import { notLeader, refused, refusedByHost } from './rejections.ts';
 type Call = ServerWritableStream<BackupRequest, BackupReply>;
 
 /**
- * Backup: the state as of now, at a leader that has shown that it leads, and what was posted; or
- * a part of what was posted, at any server, for whom another one could not give it.
+ * Handles Backup. Without a range, the leader confirms its leadership and streams the state and the
+ * journal. With a range, any server streams those journal entries, so that the client can fill a
+ * gap that the leader could not read.
  */
 export const backup = (context: ServerContext) => (call: Call) => {
   const { requests, applyLoop, host } = context;
@@ -69,7 +70,8 @@ function problemOf({ fromSeq, throughSeq, appliedIndex }: BackupRange): string |
 async function sendAll(context: ServerContext, call: Call): Promise<void> {
   const { applyLoop, host, archive, timers } = context;
   const { state } = applyLoop;
-  // All of it is of one moment, and nothing of it is dropped before it was sent.
+  // Capture everything synchronously for a consistent backup, and hold the archive until it is
+  // sent.
   const position = host.view().positionAt(state.appliedIndex as LogIndex);
   const { lastSeq } = journalOf(state);
   const firstSeq = firstKeptSeq({ archive });
@@ -83,8 +85,8 @@ async function sendAll(context: ServerContext, call: Call): Promise<void> {
     });
     const sender = new PartSender(call);
     for (const record of records) {
-      // A large one takes a while to be put into words: what is written already goes first, and
-      // the peers are heard in between.
+      // Encoding a large record takes a while. Yield to flush earlier writes and handle peer
+      // messages.
       await timers.turnOfTheOthers();
       await sender.send({ type: 'record', bytes: record, keys: keysIn(record) });
     }
@@ -114,7 +116,7 @@ async function sendObjects(
   await sender.end();
 }
 
-/** Sends parts in pieces, and in the end what they were together. */
+/** Sends backup parts in chunks, followed by their totals for verification. */
 class PartSender {
   readonly #call: Call;
   readonly #count = new BackupCount();

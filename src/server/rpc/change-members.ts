@@ -15,7 +15,7 @@ import { refused, refusedByCore } from './rejections.ts';
 
 const changesMax = 64;
 
-/** ChangeMembers: what somebody wants of the members, for the leader. */
+/** Handles ChangeMembers: validates a membership change and proposes it on the leader. */
 export function changeMembers(
   context: ServerContext,
 ): Unary<ChangeMembersRequest, ChangeMembersReply> {
@@ -55,8 +55,8 @@ export function changeMembers(
 }
 
 /**
- * A leader that nobody finds any more, because a hand slipped in the file, goes on leading over
- * its own connections: no client could write, or tell the cluster the right address.
+ * Checks that the leader can listen on its own new address. After a typo it would keep leading over
+ * its outgoing connections, while no client could reach it to write or to correct the address.
  */
 async function moveProblem(
   { role, newestConfig, identity }: View,
@@ -67,11 +67,10 @@ async function moveProblem(
   if (role !== 'leader' || own?.type !== 'put' || own.address === before) return undefined;
   const place = parseAddress(own.address);
   const problem = await listenProblem(place);
-  // Another name of where it is: it has the port itself.
+  // If only the host name changes, the port is in use by this server itself.
   const isAtHome = before !== undefined && parseAddress(before).port === place.port;
   if (problem === undefined || (problem.code === 'EADDRINUSE' && isAtHome)) return undefined;
   return (
-    `${identity.id} leads, and cannot listen on ${own.address}: ${portReason(problem)}. If it is ` +
-    'found there all the same, transfer the leadership first'
+    `the leader ${identity.id} cannot listen on ${own.address}: ${portReason(problem)}. If ` + 'the address is correct, transfer the leadership first'
   );
 }

@@ -32,8 +32,8 @@ export function createClientServices(
 }
 
 /**
- * What client servers ask of a server: the only way in for data. Each request has a file of its
- * own; that it is meant for this cluster is checked here, once for all.
+ * Creates the handlers of the ClientToServer gRPC service. A shared guard checks that each request
+ * is addressed to this cluster.
  */
 export function clientService(
   context: ServerContext,
@@ -58,7 +58,7 @@ export function clientService(
   };
 }
 
-/** TransferLeadership: to a voter, or to the best one. */
+/** Handles TransferLeadership. An empty `to` selects the best voter. */
 const transferLeadership =
   ({ requests, host }: ServerContext): Unary<TransferRequest, TransferLeadershipReply> =>
   ({ to }, reply) => {

@@ -12,10 +12,10 @@ import type { Unary } from './handlers.ts';
 import { describeQueues } from './queue-activity.ts';
 
 const callersToldMax = 1000;
-/** Nobody waits longer at a time for this server to lead. */
+/** Maximum time that one request waits for this server to become leader. */
 const leadingMaxMs = 2000;
 
-/** DescribeServer: what it says of itself, and of the others as far as it has heard of them. */
+/** Handles DescribeServer: returns this server's status and the gossip it has about its peers. */
 export const describeServer = (
   context: ServerContext,
 ): Unary<DescribeServerRequest, DescribeServerReply> => {
@@ -31,7 +31,7 @@ export const describeServer = (
   };
 };
 
-/** Runs once: when this server leads, or after a while. */
+/** Calls `run` once: when this server is the leader, or when the wait times out. */
 function whenLeading(
   { requests, host, timers }: ServerContext,
   withinMs: number,

@@ -1,8 +1,8 @@
 import type { ServerWritableStream } from '@grpc/grpc-js';
 
 /**
- * Ends a stream with a message. `call.end(message)` would take it for metadata: nothing would be
- * sent, not even the end, and the client would wait until its patience is over.
+ * Ends a stream with a final message. `call.end(message)` would treat the message as metadata and
+ * send nothing, not even the end of the stream, so the client would wait until its deadline.
  */
 export function endWith<Reply>(call: ServerWritableStream<unknown, Reply>, last: Reply): void {
   call.write(last);

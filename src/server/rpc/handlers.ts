@@ -9,14 +9,14 @@ import { status } from '@grpc/grpc-js';
 import type { Refused } from '../../transport/generated/gossipraft/Refused.ts';
 import { endWith } from './end-stream.ts';
 
-/** What every request says: which cluster is meant. */
+/** The fields with which every request identifies its target cluster. */
 export type Addressed = { readonly clusterId: string; readonly clusterName: string };
-/** How every reply says that nothing was done. */
+/** A reply that rejects a request. The request had no effect. */
 export type Refusing = { readonly refused: Refused };
 
 /**
- * Replies once, within the call or later. What its promise fails with ends the call. `leftMs` is
- * how long the client waits for it.
+ * A unary handler. It calls `reply` once, synchronously or later; a rejected promise fails the
+ * call. `remainingMs` is the time until the client's deadline.
  */
 export type Unary<Request, Reply> = (
   request: Request,
@@ -24,14 +24,14 @@ export type Unary<Request, Reply> = (
   leftMs: number,
 ) => Promise<void> | void;
 export type Streaming<Request, Reply> = (call: ServerWritableStream<Request, Reply>) => void;
-/** What is done with each message of a stream, and how one of them is refused. */
+/** Handles or rejects the individual messages of a bidirectional stream. */
 export type Conversation<Request> = {
   take(request: Request): void;
   refuse(request: Request, refused: Refused): void;
 };
 
 export type Guard = {
-  /** Why a request is not for this server; undefined when it is. */
+  /** Returns the reason to reject a request, or undefined to accept it. */
   check(request: Addressed): Refused | undefined;
   /** Logs an error that a handler threw. */
   onError(error: unknown): void;
@@ -63,7 +63,7 @@ export const unary =
     run().catch(error => callback(failCall(guard, error)));
   };
 
-/** `last` is the message that ends a stream. */
+/** Wraps a server-streaming handler. `toFinalReply` turns a rejection into the last message. */
 export const streaming =
   <Request extends Addressed, Reply>(
     guard: Guard,
@@ -80,7 +80,7 @@ export const streaming =
     }
   };
 
-/** Who has ended its side of the stream waits for the end of ours. */
+/** Wraps a bidirectional handler. The server ends its side when the client ends its own. */
 export const conversing =
   <Request extends Addressed, Reply>(
     guard: Guard,

@@ -13,12 +13,12 @@ import {
 
 const nonceMaxLength = 64;
 
-/** OpenSession: an entry of its own, whose result is the session. */
+/** Handles OpenSession: proposes an entry whose log index becomes the session ID. */
 export const openSession =
   (context: ServerContext): Unary<OpenSessionRequest, OpenSessionReply> =>
   ({ nonce }, reply) => {
     if (nonce.length > nonceMaxLength) {
-      reply({ refused: refused('REFUSAL_INVALID', 'the nonce is too long') });
+      reply({ refused: refused('REFUSAL_INVALID', `the nonce is too long: ${nonce.length} characters, the limit is ${nonceMaxLength}`) });
       return;
     }
     const refusal = refusedByDisk(context) ?? refusedByUpgrade(context);

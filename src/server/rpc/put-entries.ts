@@ -23,15 +23,15 @@ import {
 
 type Call = ServerDuplexStream<PutRequest, PutEntriesReply>;
 
-/** Answers that may wait for a client that does not read. */
+/** Maximum number of replies buffered for a client that is not reading. */
 const replyBacklogMaxMessages = 1000;
-/** What all clients together may have sent in parts that is not complete yet. */
+/** Memory for partially received chunked requests, shared by all clients. */
 const roomMaxBytes = 4 * wholeMaxBytes;
 
-/** Who sends parts and then no more leaves their room to the others. */
+/** A client that sends no further chunk within this time is disconnected to free its memory. */
 const usualNextPartMs = 30_000;
 
-/** PutEntries: commands for the log, those of one message together. */
+/** Handles PutEntries: proposes the commands of each message as one batch. */
 export function putEntries(
   context: ServerContext,
   nextPartMs = usualNextPartMs,
@@ -80,7 +80,7 @@ function put(
   if (refusal !== undefined) write({ requestId, refused: refusal });
   if (commands === undefined) return;
   noteRequests(context, read ?? []);
-  // They are taken or refused together: the first answer speaks for all of them.
+  // The commands are accepted or rejected together, so the first result applies to all.
   let isAnswered = false;
   context.dispatcher.propose(commands, read ?? [], answer => {
     if (answer.type === 'appended') requestTimes?.proposed(answer.position.index, receivedAtMs);
@@ -91,7 +91,7 @@ function put(
   });
 }
 
-/** Neither commands nor a refusal while parts are missing. */
+/** Decodes and validates a request. Returns an empty object while chunks are still missing. */
 function readPut(
   context: ServerContext,
   request: PutRequest,
@@ -103,7 +103,7 @@ function readPut(
 } {
   const { role, leader } = context.host.view();
   const isPart = request.piece !== null;
-  // Who does not lead takes no parts: the rest of them need not come.
+  // A follower rejects the first chunk, so that the client does not send the rest.
   if (isPart && role !== 'leader') return { refusal: notLeader(leader) };
   try {
     const commands = readCommands(request, assembly);

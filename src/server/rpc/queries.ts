@@ -13,17 +13,17 @@ import { refused } from './rejections.ts';
 
 type Call = ServerDuplexStream<QueriesRequest, QueriesReply>;
 
-/** Answers that one client has not taken yet; no more are made, or queries read, until it does. */
+/** Backpressure limit: above this many unread bytes, the stream stops reading and encoding. */
 const backlogMaxBytes = 16 * mebibyte;
-/** What is made in one turn of the event loop, and sent in one message: heartbeats go on. */
+/** Size of the responses encoded per event-loop iteration, so that heartbeats are not delayed. */
 const messageMaxBytes = mebibyte;
-/** Queries of one client that are being answered: some wait for an entry of the log. */
+/** Maximum number of in-flight queries per stream. Queries can wait for an entry to be applied. */
 const underWayMax = 10_000;
 const replyOverheadBytes = 64;
 
 /**
- * Queries: many to a message. A call for each query costs some ten times as much as the answer to
- * a key; so the answers of a turn of the event loop leave together.
+ * Handles Queries, which multiplexes many reads over one stream. A gRPC call costs about ten times
+ * as much as reading a key, so the responses of one event-loop iteration share a message.
  */
 export const queries =
   (context: ServerContext) =>
@@ -46,10 +46,10 @@ export const queries =
 function answer(context: ServerContext, { id, leftMs, query }: NumberedQuery, answers: Answers) {
   const endsAtMs = performance.now() + leftMs;
   if (query === null) {
-    const refusal = refused('REFUSAL_INVALID', 'there is no query');
+    const refusal = refused('REFUSAL_INVALID', 'the request contains no query');
     answers.add(id, endsAtMs, () => ({ refused: refusal }));
   } else if (answers.underWay >= underWayMax) {
-    const text = `${underWayMax} queries of this client are being answered already`;
+    const text = `this client already has the maximum of ${underWayMax} queries in flight`;
     answers.add(id, endsAtMs, () => ({ refused: refused('REFUSAL_OVERLOADED', text) }));
   } else {
     answers.underWay += 1;
@@ -63,13 +63,13 @@ function answer(context: ServerContext, { id, leftMs, query }: NumberedQuery, an
 
 type Found = {
   readonly id: number;
-  /** On the clock of `performance`: nobody waits for it any longer. */
+  /** The client's deadline, in `performance.now()` time. A later response is dropped. */
   readonly endsAtMs: number;
-  /** Puts it into bytes. */
+  /** Encodes the response. */
   readonly make: () => QueryReply;
 };
 
-/** What is on its way to one client. */
+/** Batches the responses to one client and applies backpressure. */
 class Answers {
   underWay = 0;
   readonly #call: Call;

@@ -14,20 +14,21 @@ import { reportFailure } from './request-failure.ts';
 type WireAnswer = NonNullable<QueryReply['answer']>;
 type WireView = NonNullable<WireAnswer['view']>;
 
-/** The answer has to travel, too: a refusal that comes too late says nothing. */
+/** Share of the client's timeout spent waiting, so that a rejection still arrives in time. */
 const waitShare = 0.9;
 /** An oversized gRPC message would end the stream that other queries share. */
 const responseMaxBytes = messageMaxBytes - 1024;
 
-/** Query: a read of one machine, with what the answer rests on. */
+/** Handles Query: reads from one state machine and reports the consistency achieved. */
 export const query =
   (context: ServerContext): Unary<QueryRequest, QueryReply> =>
   async (request, reply, leftMs) =>
     reply((await findAnswer(context, request, leftMs))());
 
 /**
- * `leftMs` is how long the client waits. What is found takes no memory of its own; to put it into
- * bytes, which may be megabytes, is left to whoever sends it.
+ * Runs a query within the client's remaining time and returns a function that encodes the reply.
+ * The result shares memory with the state, while its encoding may take megabytes, so the caller
+ * encodes it only when it can be sent.
  */
 export async function findAnswer(
   context: ServerContext,
@@ -81,7 +82,7 @@ async function runQuery(
   };
 }
 
-/** How current this server is, for an answer that shows the log up to `appliedIndex`. */
+/** Describes how current this server is, for a result read at `appliedIndex`. */
 function viewAt({ host, nodeId }: ServerContext, appliedIndex: number): WireView {
   const { term, leader, knownCommitIndex } = host.view();
   return written<WireView>({ server: nodeId, term, appliedIndex, knownCommitIndex, leader });
@@ -93,8 +94,8 @@ function understand(
 ) {
   const known = readConsistency(consistency);
   try {
-    if (known === undefined) throw new MalformedBytes('there is no such consistency');
-    if (!Number.isSafeInteger(minIndex)) throw new MalformedBytes('there is no such index');
+    if (known === undefined) throw new MalformedBytes('unknown consistency level');
+    if (!Number.isSafeInteger(minIndex)) throw new MalformedBytes('minIndex must be a safe integer');
     const query = decodeQuery(name as QueryName, fields);
     const demand = { consistency: known, maxStalenessMs, minIndex, waitMaxMs };
     return { name: name as QueryName, fields: query, demand };

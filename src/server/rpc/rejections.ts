@@ -11,7 +11,7 @@ import type { Addressed } from './handlers.ts';
 
 const retryAfterMs = 100;
 
-/** What a server says when it does not do what it was asked for. It has had no effect. */
+/** Builds the reply for a rejected request. A rejected request had no effect. */
 export const refused = (reason: Refusal, detail: string, leader?: NodeId): Refused => ({
   reason,
   detail,
@@ -30,7 +30,7 @@ const wireReasons = {
   level: 'REFUSAL_LEVEL',
 } as const satisfies Readonly<Record<HostRefusal['reason'], Refusal>>;
 
-/** A refusal of the host, as it travels. */
+/** Converts a read rejection of the host to its wire form. */
 export const refusedByHost = ({ reason, detail, leader, oldest }: HostRefusal): Refused => ({
   ...refused(wireReasons[reason], detail, leader),
   ...(oldest === undefined ? {} : { oldest }),
@@ -39,7 +39,7 @@ export const refusedByHost = ({ reason, detail, leader, oldest }: HostRefusal): 
 export const notLeader = (leader: NodeId | undefined): Refused =>
   refusedByHost(hostNotLeader(leader));
 
-/** A client that knows the identity of its cluster is served by no other one. */
+/** Rejects a request that is addressed to a different cluster. */
 export function wrongCluster(own: ClusterReference, request: Addressed): Refused | undefined {
   const clusterId = (request.clusterId || undefined) as ClusterId | undefined;
   const asked = { clusterId, clusterName: request.clusterName };
@@ -55,26 +55,26 @@ const clusterText = ({ clusterId, clusterName }: ClusterReference): string =>
 
 const reasonsOfAdmission = {
   level: 'REFUSAL_LEVEL',
-  // To clients it is another moment in which a leader takes nothing: they ask again.
+  // Clients treat this like a leadership transfer: they retry shortly.
   raising: 'REFUSAL_TRANSFERRING',
   idempotencyFull: 'REFUSAL_IDEMPOTENCY_FULL',
 } as const satisfies Readonly<Record<NotAdmitted['reason'], Refusal>>;
 
-/** Transactions that the host does not let into the log, as it travels. */
+/** Converts an admission rejection to its wire form. */
 export const refusedAdmission = (found: NotAdmitted | undefined): Refused | undefined =>
   found && {
     ...refused(reasonsOfAdmission[found.reason], found.detail),
     transactions: [...found.places],
   };
 
-/** Of a leader without room for writes: anybody else says who leads. */
+/** Rejects writes on a leader with a full disk. A follower redirects to the leader instead. */
 export const refusedByDisk = ({
   isDiskFull,
   host,
 }: Pick<ServerContext, 'isDiskFull' | 'host'>): Refused | undefined =>
   isDiskFull() && host.view().role === 'leader' ? diskFull : undefined;
 
-/** Of a leader whose cluster is of an old version, until all its members are not. */
+/** Rejects writes on the leader until all members have been upgraded from version 0.1. */
 export function refusedByUpgrade(context: ServerContext): Refused | undefined {
   const refusal = context.host.view().role === 'leader' ? upgradeRefusal(context) : undefined;
   return refusal && refusedByHost(refusal);
@@ -82,12 +82,12 @@ export function refusedByUpgrade(context: ServerContext): Refused | undefined {
 
 const diskFull: Refused = refused(
   'REFUSAL_DISK_FULL',
-  "the leader's disk is full: writes are refused until there is room",
+  "the leader's disk is full: writes are rejected until space is freed",
 );
 
-/** What the core has not done, as it travels. */
+/** Converts a rejection of the consensus core to its wire form. */
 export function refusedByCore(answer: RequestAnswer): Refused {
-  assert(answer.type === 'refused', 'what was done is not refused');
+  assert(answer.type === 'refused', 'expected a rejection from the consensus core');
   switch (answer.reason) {
     case 'notLeader':
     case 'deposed':
@@ -95,7 +95,7 @@ export function refusedByCore(answer: RequestAnswer): Refused {
     case 'transferring':
       return refused('REFUSAL_TRANSFERRING', 'the leadership is being transferred');
     case 'overloaded':
-      return refused('REFUSAL_OVERLOADED', 'too much waits for its commit');
+      return refused('REFUSAL_OVERLOADED', 'the leader has too much uncommitted data');
     case 'noTransfer':
       return refused('REFUSAL_NO_TRANSFER', answer.problem);
     case 'unsafeChange':

@@ -15,13 +15,13 @@ import { refusedByDisk, refusedByUpgrade } from './rejections.ts';
 
 type StudentReply = { readonly data: string; readonly isDone: boolean };
 
-/** Students name package and service differently; the messages are the same. */
+/** Existing clients use different package and service names for the same messages. */
 const serviceNames = ['raft.Raft', 'Raft', 'raft.RaftService', 'RaftService'];
 const usage = 'expected "SET key value" or "GET key"';
 
 /**
- * ServeClient, of the course exercise: a line in, its answer out, at the leader; anybody else says
- * who leads.
+ * Handles ServeClient, the plain-text compatibility RPC (`SET key value`, `GET key`). Only the
+ * leader executes requests; other servers reply with the leader's ID.
  */
 export function serveClient(
   context: ServerContext,
@@ -62,14 +62,14 @@ function carryOut(
   if (key === undefined) return refused(usage);
   const { length } = utf8BytesOf(key);
   if (length > keyMaxBytes || isReserved(key))
-    return refused(`a key has 1 to ${keyMaxBytes} bytes, and the first is not 0`);
+    return refused(`a key must have 1 to ${keyMaxBytes} bytes and must not start with a NUL byte`);
   if (context.host.view().role !== 'leader') return refused('');
   if (name === 'GET' && rest.length === 0) return get(context, key);
   if (name !== 'SET' || rest.length === 0) return refused(usage);
-  // The value is all that follows, spaces included.
+  // The value is the rest of the line, including spaces.
   const value = line.trim().replace(/^\S+\s+\S+\s+/, '');
   return utf8BytesOf(value).length > valueMaxBytes
-    ? refused(`a value has at most ${valueMaxBytes} bytes`)
+    ? refused(`a value must have at most ${valueMaxBytes} bytes`)
     : set(context, session, key, value);
 }
 
@@ -104,6 +104,6 @@ async function set(
   } as const;
   const result = await session.transact(only(put));
   if (result?.type === 'done') return { data: '', isDone: true };
-  const reason = result?.type === 'aborted' ? result.reason : 'it is not known to be committed';
+  const reason = result?.type === 'aborted' ? result.reason : 'the write may or may not have been committed';
   return { data: parseQuotaError(reason)?.message ?? reason, isDone: false };
 }

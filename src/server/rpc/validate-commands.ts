@@ -26,8 +26,8 @@ export class InvalidTransactions extends MalformedMessage {
 }
 
 /**
- * The commands of a client. An entry stays in the log for ever: what no machine would understand is
- * refused at the door. Throws a MalformedMessage.
+ * Decodes and validates a client's commands. A committed entry cannot be taken back, so invalid
+ * commands must never reach the log. Throws a MalformedMessage.
  */
 export function readTransactions(commands: readonly Uint8Array[]): readonly TransactCommand[] {
   const { length } = commands;
@@ -37,9 +37,9 @@ export function readTransactions(commands: readonly Uint8Array[]): readonly Tran
   let itemCount = 0;
   const read = commands.map((bytes, place) => {
     const command = decoded(bytes, place, itemCount);
-    // What else there is, servers alone may say.
+    // Only servers may propose the other command types.
     if (command.type !== 'transact') {
-      throw new MalformedMessage(`command ${place} is no transaction`);
+      throw new MalformedMessage(`command ${place} is not a transaction`);
     }
     itemCount += command.items.length;
     return command;

@@ -17,7 +17,7 @@ type Call = ServerWritableStream<WatchRequest, WatchReply>;
 
 const pingIntervalMs = 1000;
 
-/** Watch: every change of a machine that the filter wants, behind a place. */
+/** Handles Watch: streams the changes of a state machine that match a filter, after a cursor. */
 export const watch = (context: ServerContext) => (call: Call) => {
   const end = (reason: Refused): void => {
     if (call.writableEnded) return;
@@ -69,7 +69,7 @@ function follow<Name extends WatchName>(
     }
   };
   const unsubscribe = requests.onAdvance(advance);
-  // Who hears nothing goes to another server; so a server without a leader says nothing.
+  // A server without a leader sends no pings, so that its clients time out and fail over.
   const pinging = setInterval(() => {
     if (host.view().leader !== undefined) watching.ping();
   }, pingIntervalMs);
@@ -80,7 +80,7 @@ function follow<Name extends WatchName>(
   call.on('cancelled', stop);
   call.on('error', stop);
   call.on('close', stop);
-  // Empty, and at once: the watcher knows from where on it is told.
+  // The initial empty message gives the client its starting cursor.
   watching.ping();
   advance();
   // Report at once that the watch has caught up, even if no change matched its filter.

@@ -15,24 +15,24 @@ import { notLeader, refused } from './rejections.ts';
 
 type Call = ServerDuplexStream<WorkRequest, WorkReply>;
 
-/** Who hears nothing for long takes the leader for dead. */
+/** Keep-alive interval. Clients presume the leader dead if the stream stays silent. */
 const pingIntervalMs = 1000;
-/** Of jobs that wait for a client that does not read; it finds them again when it comes back. */
+/** A client with more unread bytes is disconnected. It gets the same jobs when it reconnects. */
 const backlogMaxBytes = 64 * mebibyte;
 const replyOverheadBytes = 64;
 
-/** Work: one client server, and all workers that ask it for jobs. */
+/** Handles Work: one stream that carries the claim requests of all workers of a client. */
 export const work =
   (context: ServerContext) =>
   (call: Call): Conversation<WorkRequest> => {
     const end = (ended: Refused): void => {
       if (call.writableEnded || call.cancelled) return;
-      // What `end` is given is no message: nobody would hear it.
+      // `call.end(message)` would not send the message.
       call.write({ ended });
       call.end();
     };
-    // The first message may be nothing but a greeting: from then on it is known which cluster is
-    // meant, and the leader answers it.
+    // Connect on the first message, which may be an empty handshake: only then has the guard
+    // checked the cluster.
     let desk: Desk | undefined;
     return {
       take: request => {
@@ -75,7 +75,7 @@ function openDesk(context: ServerContext, call: Call, end: (ended: Refused) => v
   return desk;
 }
 
-/** Tells what is wrong with a request that cannot be understood. */
+/** Passes a request to the dispatcher. Returns an error message if the request is malformed. */
 function obey(desk: Desk, { want, settle }: WorkRequest): string | undefined {
   try {
     if (want !== undefined) desk.want(decode(takerShape, want));

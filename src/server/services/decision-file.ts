@@ -7,14 +7,14 @@ import { makeFolder } from '../../common/platform/make-directory.ts';
 import { type Decision, numberKey, type ServicesState } from '../../machines/services/state.ts';
 import { nodeFileSystem } from '../../storage/fs/file-system.ts';
 
-/** However much is decided, the file is written no more often than that. */
+/** Minimum interval between writes of the file. */
 const pauseMs = 500;
-/** A full disk may have room again. */
+/** Delay before retrying a failed write, for example on a full disk. */
 const retryMs = 60_000;
-/** Between two parts of the text, the server hears its peers. */
+/** Lines formatted per write. The event loop runs between writes. */
 const linesPerPart = 250;
 
-/** The file of a server: the path, or one in the folder that the path names. */
+/** Returns `path`, or `<path>/<server>.json` if `path` is a directory. */
 export function decisionPath(path: string, server: string): string {
   const isFolder = path.endsWith('/') || statSync(path, { throwIfNoEntry: false })?.isDirectory();
   return isFolder === true ? join(path, `${server}.json`) : path;
@@ -24,19 +24,19 @@ export type DecisionFileOptions = {
   readonly path: string;
   readonly server: string;
   readonly state: () => ServicesState;
-  /** Everything up to that decision is in the file; so long the write took. */
+  /** Called after each write, with the number of the last decision in the file. */
   readonly written: (decided: number, tookMs: number) => void;
   readonly failed: (error: Error) => void;
 };
 
 /**
- * The newest decisions on services, as the log has them, for people and programs: the same on all
- * servers, without a file system that they share. It is a whole file at every moment, and nothing
- * waits for it.
+ * Exports recent placement decisions to a JSON file. The decisions come from the replicated state,
+ * so all servers write the same content without a shared file system. The file is replaced
+ * atomically in the background.
  */
 export class DecisionFile {
   readonly #options: DecisionFileOptions;
-  /** Decisions never change, so neither does what is said of them. */
+  /** Cache of formatted lines. Decisions are immutable. */
   readonly #lines = new WeakMap<Decision, string>();
   #isOutdated = false;
   #running: Promise<void> | undefined;
@@ -47,7 +47,7 @@ export class DecisionFile {
     this.changed();
   }
 
-  /** There is more to be told. */
+  /** Schedules a rewrite of the file. */
   changed(): void {
     this.#isOutdated = true;
     this.#running ??= this.#run().finally(() => {
@@ -55,7 +55,7 @@ export class DecisionFile {
     });
   }
 
-  /** Resolves when all that was decided is in the file. */
+  /** Resolves once pending writes have finished. */
   async close(): Promise<void> {
     this.#closing.abort();
     await this.#running;
@@ -81,7 +81,7 @@ export class DecisionFile {
     const { path, server, written } = this.#options;
     const startedAt = performance.now();
     makeFolder(dirname(path));
-    // Several servers of a machine may have been told the same path.
+    // Include the server's name, because servers on one machine may share the path.
     const next = `${path}.${server}.new`;
     const file = await open(next, 'w', 0o600);
     try {
@@ -119,7 +119,8 @@ export class DecisionFile {
       Chosen: to,
       Timestamp: new Date(atMs).toISOString(),
     };
-    // A new leader tells the log of itself within a second: the key must not change by that.
+    // The hash excludes the leader, which may be recorded up to a second later: keys must be
+    // stable.
     const key = createHash('sha256')
       .update(`${number} ${JSON.stringify(told)}`)
       .digest('hex');

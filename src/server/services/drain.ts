@@ -4,13 +4,13 @@ import { mayRun } from '../../machines/services/instance.ts';
 import { type ServicesState, servicesSlot } from '../../machines/services/state.ts';
 import type { ServerContext } from '../core/server-context.ts';
 
-/** What cannot move within this time ends with its server. */
+/** After this time the member is removed even if it still runs instances. */
 const emptyingMaxMs = 20_000;
 
-/** By our own clock: when somebody was asked to go, first and last. */
+/** Monotonic times of the first and the latest request to remove a member. */
 type Wish = { readonly sinceMs: number; readonly askedAtMs: number };
 
-/** Members that are to go give their services away first, so that nobody misses them. */
+/** Moves service instances off a member before it is removed, to avoid downtime. */
 export class Emptying {
   readonly #context: ServerContext;
   readonly #wishes = new Map<NodeId, Wish>();
@@ -19,7 +19,7 @@ export class Emptying {
     this.#context = context;
   }
 
-  /** Why one of them has to stay for now; whoever wants it gone asks again. */
+  /** Starts draining the members. Returns why removal must wait, if so; the caller then retries. */
   problem(leaving: readonly NodeId[]): string | undefined {
     for (const id of leaving) {
       const count = this.#countOn(id);
@@ -28,14 +28,14 @@ export class Emptying {
       this.#wishes.set(id, { sinceMs, askedAtMs: now });
       const isOver = now - sinceMs >= emptyingMaxMs;
       if (count > 0 && !isOver) {
-        return `${id} still runs ${count} instances of services, which move to other servers first`;
+        return `${id} still runs ${count} service instances, which must move to other servers first`;
       }
       this.#wishes.delete(id);
     }
     return undefined;
   }
 
-  /** Who joins takes services at once, whatever it was told when it left. */
+  /** Clears the draining mark of rejoining members, so that they can run services again. */
   welcome(joining: readonly NodeId[]): void {
     const members = this.#context.host.view().config?.members ?? [];
     for (const id of joining) {
@@ -44,7 +44,9 @@ export class Emptying {
     }
   }
 
-  /** What it would give away; of one that cannot be reached, nobody waits for that. */
+  /**
+   * Counts the instances to drain. Returns 0 for an unreachable member, which is not waited for.
+   */
   #countOn(id: NodeId): number {
     const { transport, nodeId } = this.#context;
     if (id !== nodeId && !transport.connectedPeers().includes(id)) return 0;
@@ -55,7 +57,7 @@ export class Emptying {
     return count;
   }
 
-  /** Whoever has not asked for so long wants it no more. */
+  /** Returns the pending removal of a member, unless the caller has stopped retrying it. */
   #wishOf(id: NodeId, now: number): Wish | undefined {
     const wish = this.#wishes.get(id);
     return wish !== undefined && now - wish.askedAtMs < emptyingMaxMs ? wish : undefined;

@@ -3,7 +3,7 @@ import type { ClusterEvent } from '../../common/events/cluster-event.ts';
 import type { Instance } from '../../machines/services/instance.ts';
 import { type Decision, numberKey, type ServicesState } from '../../machines/services/state.ts';
 
-/** What has happened to services between two states, for people. */
+/** Derives log events from the difference between two states of the services machine. */
 export function serviceEvents(before: ServicesState, after: ServicesState): ClusterEvent[] {
   const lost = [...after.nodes.differences(before.nodes)].flatMap(({ key, ...node }) =>
     node.after?.isLost === true && node.before?.isLost === false ? [key] : [],
@@ -15,7 +15,7 @@ export function serviceEvents(before: ServicesState, after: ServicesState): Clus
   ];
 }
 
-/** In their order. */
+/** Returns the placement decisions made between two states, oldest first. */
 export function decisionsSince(before: ServicesState, after: ServicesState): Decision[] {
   if (after.decided === before.decided) return [];
   return Array.from(
@@ -24,12 +24,12 @@ export function decisionsSince(before: ServicesState, after: ServicesState): Dec
   );
 }
 
-/** What a decision means for its service. */
+/** Converts a placement decision to a log event. */
 export function decisionEvent(
   decision: Pick<Decision, 'unit' | 'from' | 'to' | 'why' | 'scores'>,
 ): ClusterEvent {
   const { unit: service, from, to, why, scores } = decision;
-  // Where nobody was judged, nobody was to be found: it has a place.
+  // A decision without scores did not search for a node: the instance stays where it is.
   if (scores.length === 0 && to !== undefined) return { type: 'serviceStays', service, why };
   if (to !== undefined) return { type: 'servicePlaced', service, from, to, why };
   const reasons = scores.map(({ node, why: against }) => `${node}: ${against}`);
@@ -37,7 +37,7 @@ export function decisionEvent(
   return { type: 'servicePlaced', service, from, to, why: reason };
 }
 
-/** Those that have made room for another one, or were to have its place, are told of as moved. */
+/** Returns events for ended instances, except for those in a move, which is logged separately. */
 function endedBetween(before: ServicesState, after: ServicesState): ClusterEvent[] {
   if (after.instances === before.instances) return [];
   const changes = [...after.instances.differences(before.instances)];
@@ -46,7 +46,7 @@ function endedBetween(before: ServicesState, after: ServicesState): ClusterEvent
     if (old === undefined) return [];
     if (now === undefined) {
       const isMoved = replaced.has(old.id) || old.replaces !== undefined;
-      return isMoved || old.node === undefined ? [] : [ended(old, 'it is wanted no more')];
+      return isMoved || old.node === undefined ? [] : [ended(old, 'it is no longer needed')];
     }
     const hasEnded = now.state === 'failed' || now.state === 'stopped';
     const [how = ''] = textOf(now.message).split('\n');

@@ -7,13 +7,13 @@ import type { ServerOptions } from '../core/server-options.ts';
 import { DecisionFile, decisionPath } from './decision-file.ts';
 import { decisionsSince, serviceEvents } from './service-events.ts';
 
-/** What people are told of services: sentences, the file of decisions, and times. */
+/** Reports service activity as log events, in the decision file and as request timings. */
 export class ServiceRecords {
-  /** Undefined where nobody wants to know. */
+  /** Undefined if request timing is disabled. */
   readonly times: RequestTimes | undefined;
   readonly #state: ReplicatedState;
   readonly #eventLog: EventLog;
-  /** What was in our log when we started was told before. */
+  /** Last log index at startup. Events of replayed entries are not logged again. */
   readonly #toldIndex: number;
   readonly #file: DecisionFile | undefined;
   #known: ServicesState;
@@ -46,7 +46,7 @@ export class ServiceRecords {
     return this.#state.states[servicesSlot.name] as ServicesState;
   }
 
-  /** An entry has been applied. */
+  /** Reports the changes made by the entry at `index`. */
   applied(index: number): void {
     const before = this.#known;
     const now = this.#follow();
@@ -55,7 +55,7 @@ export class ServiceRecords {
     for (const event of serviceEvents(before, now)) this.#eventLog.tell(event);
   }
 
-  /** A snapshot has taken the place of the state: what has happened until then is no news. */
+  /** Adopts the state of an installed snapshot without logging events for it. */
   skipped(): void {
     this.#follow();
   }
@@ -73,7 +73,7 @@ export class ServiceRecords {
     return this.#known;
   }
 
-  /** Since the log has heard of the loads that count now. */
+  /** Returns the mean age of the nodes' load reports, in log time. */
   #loadAgeMs({ nodes }: ServicesState): number | undefined {
     if (this.times === undefined) return undefined;
     const { nowMs } = this.#state.clock;

@@ -17,25 +17,25 @@ import {
   snapshotPaths,
 } from '../../storage/snapshot/snapshot-file.ts';
 
-/** Where a server begins: what its newest sound snapshot holds, or nothing. */
+/** The state at startup: that of the newest valid snapshot, or empty if there is none. */
 export type LoadedState = {
   readonly state: ReplicatedState;
   readonly position: Position;
-  /** Of the snapshot's file; 0 when there is none. */
+  /** Size of the snapshot file, or 0 if there is none. */
   readonly sizeBytes: number;
-  /** Of which content a restored one was made. */
+  /** For a restored snapshot, identifies the content of the backup that it came from. */
   readonly origin?: string | undefined;
   /** The snapshot came from another server. */
   readonly isFetched: boolean;
-  /** Newer ones that cannot be read. */
+  /** Paths of newer snapshots that were skipped because they are corrupt. */
   readonly damaged: readonly string[];
 };
 
 const nothing = { term: 0 as Term, index: 0 as LogIndex };
 
 /**
- * The state of the newest snapshot that can be read. The log may hold everything that a damaged one
- * did, and it only takes longer; else the log is found to begin too late.
+ * Loads the newest readable snapshot. Falling back to an older one only means a longer replay if
+ * the log reaches back far enough. If it does not, storage recovery detects the gap.
  */
 export async function loadState(
   directory: string,
@@ -47,7 +47,7 @@ export async function loadState(
       return { ...(await readState(path)), isFetched: isFetched(path), damaged };
     } catch (error) {
       if (!(error instanceof DamagedFile)) throw error;
-      warn(`${error.message}; it is not used, and the log is applied from further back`);
+      warn(`${error.message}; skipping this snapshot and replaying the log from an earlier index`);
       damaged.push(path);
     }
   }
@@ -56,8 +56,8 @@ export async function loadState(
 }
 
 /**
- * What a snapshot file holds. Throws a DamagedFile; a StartupError for one that a newer version has
- * written, behind which this one cannot go on.
+ * Reads a snapshot file. Throws a corruption error if it is invalid, or a StartupError if it
+ * requires a newer version.
  */
 export async function readState(
   path: string,
@@ -70,15 +70,14 @@ export async function readState(
   } catch (error) {
     if (!(error instanceof MalformedBytes)) throw error;
     demandLevel(path, (await snapshotHeader(nodeFileSystem, path)).commandLevel);
-    throw new DamagedFile(`${path} holds ${error.message}`);
+    throw new DamagedFile(`${path} has invalid contents: ${error.message}`);
   }
 }
 
-/** Refuses a file with which only a newer version can go on. */
+/** Throws a StartupError if a file was written at a feature level that this version lacks. */
 export function demandLevel(path: string, commandLevel: number): void {
   if (commandLevel <= knownLevel) return;
   throw new StartupError(
-    `${path} was written at level ${commandLevel} of the commands, and this version knows them ` +
-      `up to level ${knownLevel}: start a version at least as new as the one that ran here`,
+    `${path} was written at feature level ${commandLevel}, but this version supports only ` + `up to level ${knownLevel}: use a version at least as new as the one that wrote it`,
   );
 }

@@ -16,23 +16,22 @@ const checkEveryMs = 24 * 60 * 60 * 1000;
 export type FileKeeperOptions = CheckedFiles & {
   readonly sources: Pick<JournalSources, 'state' | 'log' | 'archive'>;
   readonly bytesPerSecond: number;
-  /** Who may have what is missing here. */
+  /** Returns the peers from which missing data can be fetched. */
   readonly others: () => readonly NodeId[];
-  /** Gets posted objects from another server, and hands them over. */
+  /** Downloads a range of journal entries from a peer and passes them to `store`. */
   readonly fill: (
     source: NodeId,
     gap: SeqRange,
     keep: (batches: AsyncIterable<ArchivedBatch>) => Promise<void>,
   ) => Promise<void>;
-  /** Lets go of the log before an entry, if snapshot and archive hold all of it; was it done? */
+  /** Compacts the log up to `index`. Returns false unless snapshot and archive cover it. */
   readonly dropLogBefore: (index: LogIndex) => Promise<boolean>;
   readonly say: (level: 'info' | 'warn', text: string) => void;
 };
 
 /**
- * Looks after the files that nobody reads for a long time: once a day it reads all of them. What is
- * lost of the archive it gets back from the others, what else can be mended it mends; the rest it
- * names.
+ * Detects silent corruption by reading all data files once a day. It restores lost archive entries
+ * from peers, repairs other files where possible, and reports the rest.
  */
 export class FileKeeper {
   readonly #options: FileKeeperOptions;
@@ -48,7 +47,7 @@ export class FileKeeper {
     this.#options = options;
   }
 
-  /** Names of files that are damaged or missing. */
+  /** Names of the files that are corrupt or missing. */
   get damagedFiles(): readonly string[] {
     const { archive, log, sources } = this.#options;
     const gap = gapBeforeLog(sources);
@@ -62,7 +61,7 @@ export class FileKeeper {
     ].map(path => basename(path));
   }
 
-  /** Those that no newer one has replaced yet. */
+  /** Returns the corrupt snapshots that have not been replaced by newer ones yet. */
   #unreadableSnapshots(): string[] {
     if (this.#damagedSnapshots.size === 0) return [];
     const names = nodeFileSystem.list(this.#options.directory);
@@ -81,7 +80,7 @@ export class FileKeeper {
     await this.#running;
   }
 
-  /** Passes begin so long after each other; one that takes longer is followed at once. */
+  /** Starts `run` every `intervalMs`, or immediately if the previous pass took longer. */
   async #repeat(everyMs: number, run: () => Promise<void>): Promise<void> {
     const { signal } = this.#stopping;
     while (!signal.aborted) {
@@ -105,7 +104,7 @@ export class FileKeeper {
     this.#options.say('warn', text);
   }
 
-  /** One at a time: nothing is put back twice. */
+  /** Runs a repair pass, or joins the one in progress so that nothing is restored twice. */
   #heal(): Promise<void> {
     this.#healing ??= this.#mendAll().finally(() => {
       this.#healing = undefined;
@@ -130,21 +129,21 @@ export class FileKeeper {
   ): Promise<void> {
     const { others, fill, say } = this.#options;
     const { firstSeq, lastSeq } = gap;
-    this.#tellOnce(`entries ${firstSeq} to ${lastSeq} are missing here; others are asked for them`);
+    this.#tellOnce(`journal entries ${firstSeq} to ${lastSeq} are missing; fetching them from peers`);
     for (const source of others()) {
-      // What was broken off is not begun again elsewhere.
+      // A download that was cancelled by shutdown must not be retried on the next peer.
       if (this.#stopping.signal.aborted) return;
       const isFilled = await fill(source, gap, keep).then(
         () => true,
         () => false,
       );
       if (!isFilled) continue;
-      say('info', `has entries ${firstSeq} to ${lastSeq} again, from ${source}`);
+      say('info', `restored journal entries ${firstSeq} to ${lastSeq} from ${source}`);
       return;
     }
   }
 
-  /** What the snapshot and the archive hold need not be in the log, if they can be read. */
+  /** Discards corrupt log segments that a readable snapshot and the archive cover. */
   async #dropDamagedLog(): Promise<void> {
     const isHeld = this.#unreadableSnapshots().length === 0;
     for (const damage of this.#damagedLog) {
@@ -155,11 +154,10 @@ export class FileKeeper {
         (await this.#options.dropLogBefore(nextFirstIndex as LogIndex));
       if (isDropped) {
         this.#damagedLog = this.#damagedLog.filter(one => one !== damage);
-        this.#options.say('info', `let go of ${path}: the snapshot holds all of it`);
+        this.#options.say('info', `discarded the corrupt log file ${path}: the snapshot covers all its entries`);
       } else {
         this.#tellOnce(
-          `the log file ${path} is damaged: ${why}. Nothing is lost while the others have it: ` +
-            'stop this server and start it again, and it gets its log from them',
+          `the log file ${path} is corrupt: ${why}. Nothing is lost as long as the peers ` + 'have these entries: restart this server to fetch its log from them',
         );
       }
     }
@@ -182,7 +180,7 @@ export class FileKeeper {
         break;
       case 'snapshot':
         this.#damagedSnapshots.add(found.path);
-        this.#tellOnce(`${found.text}; the next snapshot takes its place`);
+        this.#tellOnce(`${found.text}; the next snapshot will replace it`);
         break;
       case 'log':
         this.#damagedLog.push(found.damage);
@@ -195,10 +193,10 @@ export class FileKeeper {
     }
   }
 
-  /** What is in memory was on the disk, and is right. */
+  /** Rewrites the metadata file from the in-memory copy, which equals what was last persisted. */
   #mendMetadata(path: string, why: string): void {
     this.#damagedMetadata = [path];
-    this.#options.say('warn', `${path}: ${why}; it is written anew`);
+    this.#options.say('warn', `${path}: ${why}; rewriting it from memory`);
     this.#options.metadata.update({});
     this.#damagedMetadata = [];
   }

@@ -18,12 +18,12 @@ import { readTransferHeader, readTransferredBatch } from '../../transport/wire/s
 import { present } from '../../transport/wire/validate.ts';
 import { readState } from './load-state.ts';
 
-/** A source that sends nothing for so long is given up. */
+/** A download fails if the source sends nothing for this long. */
 const silenceMs = 10_000;
 const partName = 'snapshot.part';
 
 export type SnapshotFetcherOptions = {
-  /** Who asks, and whom: the source looks at it before anything else. */
+  /** Returns the sender and recipient identities, which the source verifies first. */
   readonly envelope: (source: NodeId) => Envelope;
   readonly directory: string;
   readonly archive: JournalArchive;
@@ -31,18 +31,18 @@ export type SnapshotFetcherOptions = {
   readonly say: (text: string) => void;
 };
 
-/** A part of a snapshot that is here already; another source may have the rest of it. */
+/** A partially downloaded snapshot. The download can be resumed, even from another source. */
 type SnapshotPart = {
   readonly position: Position;
   sizeBytes: number;
-  /** Once it is whole. To read it takes a while, and who breaks off meanwhile is asked again. */
+  /** Set once the file is complete and parsed, so that a retry need not parse it again. */
   state?: ReplicatedState | undefined;
 };
 
-/** A part of a snapshot, and the state that was read from it, are kept so long for the rest. */
+/** How long a partial download is kept for resumption. */
 const partMaxMs = 300_000;
 
-/** Gets a snapshot, and the posted objects up to it, from a server whose log was cut. */
+/** Downloads a snapshot, and the journal entries it covers, from a peer. */
 export class SnapshotFetcher {
   readonly #options: SnapshotFetcherOptions;
   #forgetting: NodeJS.Timeout | undefined;
@@ -54,28 +54,28 @@ export class SnapshotFetcher {
     this.#options = options;
   }
 
-  /** Both are durable here then; undefined when they could not be had. */
+  /** Resolves once snapshot and journal are durable, or to undefined if the download failed. */
   fetch(source: NodeId): Promise<FetchedState | undefined> {
     return this.#fetch(source).catch(({ message }: Error) => {
-      this.#options.say(`no snapshot from ${source}: ${message}`);
+      this.#options.say(`could not fetch a snapshot from ${source}: ${message}`);
       return undefined;
     });
   }
 
-  /** Breaks off what is under way. */
+  /** Cancels the downloads in flight. */
   cancel(): void {
     this.#call?.cancel();
     this.#filling?.cancel();
   }
 
-  /** Gets posted objects that are lost here, and hands them over. */
+  /** Downloads a range of lost journal entries and passes them to `store`. */
   async fill(
     source: NodeId,
     gap: SeqRange,
     keep: (batches: AsyncIterable<ArchivedBatch>) => Promise<void>,
   ): Promise<void> {
     const { envelope, addressOf: find } = this.#options;
-    if (find(source) === undefined) throw new Error(`nobody knows where ${source} is`);
+    if (find(source) === undefined) throw new Error(`the address of ${source} is unknown`);
     await this.#ask(source, async client => {
       const call = client.fetchSnapshot({
         envelope: writeEnvelope(envelope(source)),
@@ -93,7 +93,7 @@ export class SnapshotFetcher {
     try {
       return await this.#ask(source, client => this.#receive(source, client));
     } finally {
-      // Another source may have had the log itself, and nobody asks for the rest any more.
+      // The download may never be resumed, for example if another peer still has the log.
       if (this.#part !== undefined) this.#forgetting = setTimeout(() => this.#forget(), partMaxMs);
       this.#forgetting?.unref();
     }
@@ -137,16 +137,17 @@ export class SnapshotFetcher {
     });
     this.#call = call;
     const fetched = await receiving(call, replies => this.#keep(replies, envelope.clusterId));
-    this.#options.say(`has the snapshot of entry ${fetched.position.index} from ${source}`);
+    this.#options.say(`fetched the snapshot at index ${fetched.position.index} from ${source}`);
     return fetched;
   }
 
-  /** All that comes is durable then. */
+  /** Receives, verifies and persists the snapshot and the journal entries. */
   async #keep(replies: AsyncGenerator<Reply>, own: ClusterId | undefined): Promise<FetchedState> {
     const { directory, archive } = this.#options;
     const path = join(directory, partName);
     const { position, first } = await this.#receiveFile(path, replies);
-    // First: what is posted behind a snapshot that is damaged, or not ours, must not count either.
+    // Verify first: journal entries that come with a corrupt or foreign snapshot must not be
+    // stored.
     const state = await this.#check(path, own);
     await archive.add(batchesIn(first, replies), position.index);
     await keepFetched(nodeFileSystem, directory, path, position);
@@ -154,7 +155,7 @@ export class SnapshotFetcher {
     return { position, state };
   }
 
-  /** Reads what has come whole; of one that is of no use nothing is kept. */
+  /** Parses and verifies the complete file. An invalid download is not resumed. */
   async #check(path: string, own: ClusterId | undefined): Promise<ReplicatedState> {
     const part = this.#part;
     if (part?.state !== undefined) return part.state;
@@ -169,7 +170,7 @@ export class SnapshotFetcher {
     }
   }
 
-  /** Returns the first reply after the file, too. */
+  /** Downloads the snapshot file. Returns its position and the first reply that follows it. */
   async #receiveFile(
     path: string,
     replies: AsyncGenerator<Reply>,
@@ -178,7 +179,7 @@ export class SnapshotFetcher {
     const header = readTransferHeader(answer, this.#part?.sizeBytes ?? 0);
     const { position } = header;
     if (header.offset === 0) nodeFileSystem.remove(path);
-    else this.#options.say(`goes on with a snapshot of which ${header.offset} bytes are here`);
+    else this.#options.say(`resuming the snapshot download at byte ${header.offset}`);
     const isWhole = header.offset > 0 && header.offset === header.sizeBytes;
     const state = isWhole ? this.#part?.state : undefined;
     const part: SnapshotPart = { position, sizeBytes: header.offset, state };
@@ -186,7 +187,7 @@ export class SnapshotFetcher {
     const file = await nodeFileSystem.openLogFile(path);
     try {
       const first = await copy(file, part, header.sizeBytes, replies);
-      if (part.sizeBytes !== header.sizeBytes) throw new Error('the source broke off');
+      if (part.sizeBytes !== header.sizeBytes) throw new Error('the source ended the transfer early');
       return { position, first };
     } finally {
       await file.close();
@@ -194,10 +195,10 @@ export class SnapshotFetcher {
   }
 }
 
-/** The file says of which cluster it is: its source may have got it from anywhere. */
+/** Checks the cluster ID inside the file: even a genuine peer may hold a foreign snapshot. */
 function demandSameCluster(own: ClusterId | undefined, found: ClusterId | undefined): void {
   if (own === undefined || found === undefined || own === found) return;
-  throw new Error(`the snapshot is of the cluster ${found}, not of ${own}`);
+  throw new Error(`the snapshot belongs to cluster ${found}, expected ${own}`);
 }
 
 async function copy(
@@ -210,7 +211,7 @@ async function copy(
     const reply = await next(replies);
     if (reply.part !== 'data' || !reply.data) return reply;
     if (part.sizeBytes + reply.data.length > announcedBytes) {
-      throw new Error(`the source sends more than the ${announcedBytes} bytes it has announced`);
+      throw new Error(`the source sent more than the ${announcedBytes} bytes it announced`);
     }
     await file.write(reply.data, part.sizeBytes);
     part.sizeBytes += reply.data.length;
@@ -230,16 +231,16 @@ async function* batchesIn(
 
 async function next(replies: AsyncGenerator<Reply>): Promise<Reply> {
   const { value, done } = await replies.next();
-  if (done === true) throw new Error('the source broke off');
+  if (done === true) throw new Error('the source ended the transfer early');
   return value;
 }
 
-/** Whatever becomes of it: the source stops sending. */
+/** Passes the replies of a call to `run`, and always cancels the call afterwards. */
 async function receiving<Result>(
   call: ClientReadableStream<Reply>,
   run: (replies: AsyncGenerator<Reply>) => Promise<Result>,
 ): Promise<Result> {
-  // The loop over it throws it; when that is over, nobody asks.
+  // The iterator rethrows errors. This handler ignores those that arrive after it has finished.
   call.on('error', () => undefined);
   const replies = patiently(call);
   try {
@@ -249,14 +250,14 @@ async function receiving<Result>(
   }
 }
 
-/** The replies of a call; a source that falls silent is given up. */
+/** Yields the replies of a call, and fails if the source stays idle for too long. */
 async function* patiently(call: ClientReadableStream<Reply>): AsyncGenerator<Reply> {
   const watch = (): NodeJS.Timeout =>
-    setTimeout(() => call.destroy(new Error('the source fell silent')), silenceMs);
+    setTimeout(() => call.destroy(new Error(`the source sent nothing for ${silenceMs} ms`)), silenceMs);
   let timer = watch();
   try {
     for await (const reply of call) {
-      // What is done with it here takes as long as it takes.
+      // Time spent by the consumer does not count towards the timeout.
       clearTimeout(timer);
       yield reply as Reply;
       timer = watch();

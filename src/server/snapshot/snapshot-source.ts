@@ -19,14 +19,14 @@ const chunkBytes = 256 * 1024;
 
 type Call = ServerWritableStream<FetchSnapshotRequest, FetchSnapshotReply>;
 
-/** FetchSnapshot, the source's side: the file from where the other has it, then posted objects. */
+/** Serves FetchSnapshot: the snapshot file from the requested offset, then journal entries. */
 export class SnapshotSource {
   readonly #isMember: (server: Pick<Identity, 'id' | 'directoryId'>) => boolean;
   readonly #directory: string;
   readonly #sources: JournalSources;
 
   constructor(options: {
-    /** The state of the cluster is for its members. */
+    /** Only members may download the cluster's state. */
     readonly isMember: (server: Pick<Identity, 'id' | 'directoryId'>) => boolean;
     readonly directory: string;
     readonly sources: JournalSources;
@@ -38,7 +38,7 @@ export class SnapshotSource {
 
   serve(call: Call, { from, fromDirectoryId }: Envelope): void {
     if (!this.#isMember({ id: from, directoryId: fromDirectoryId })) {
-      call.emit('error', { code: status.PERMISSION_DENIED, details: `${from} is no member` });
+      call.emit('error', { code: status.PERMISSION_DENIED, details: `${from} is not a member of this cluster` });
       return;
     }
     this.#send(call).then(
@@ -51,7 +51,7 @@ export class SnapshotSource {
     const request = readTransferRequest(call.request);
     const { afterSeq, throughSeq } = request;
     if (throughSeq > 0) {
-      // A file of theirs is lost.
+      // The peer is repairing its archive and needs only a range of journal entries.
       for await (const batch of batchesFrom(this.#sources, afterSeq + 1, throughSeq)) {
         await sendBatch(call, batch, request);
       }
@@ -61,7 +61,7 @@ export class SnapshotSource {
     const [path] = snapshotPaths(nodeFileSystem, this.#directory);
     if (path === undefined) throw new Error('there is no snapshot yet');
     const position = await this.#sendFile(call, path, request);
-    // What the retention has dropped here is dropped there, too.
+    // Skip entries that retention has already dropped. The peer treats them as dropped too.
     const fromSeq = Math.max(afterSeq + 1, firstKeptSeq(this.#sources));
     for await (const batch of batchesFrom(this.#sources, fromSeq)) {
       if (batch.index > position.index || call.cancelled) break;
@@ -70,7 +70,7 @@ export class SnapshotSource {
     await write(call, { isComplete: true });
   }
 
-  /** A newer snapshot may take its place meanwhile; an open file stays as it is. */
+  /** Streams the file. The open handle stays valid even if a newer snapshot replaces the file. */
   async #sendFile(
     call: Call,
     path: string,
@@ -86,7 +86,7 @@ export class SnapshotSource {
       const buffer = Buffer.alloc(chunkBytes);
       while (offset < sizeBytes && !call.cancelled) {
         const count = await file.read(buffer, offset);
-        if (count === 0) throw new Error('the snapshot is shorter than it was');
+        if (count === 0) throw new Error('the snapshot file was truncated during the transfer');
         await write(call, { data: Buffer.from(buffer.subarray(0, count)) });
         offset += count;
       }
