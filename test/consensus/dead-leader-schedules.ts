@@ -27,11 +27,11 @@ import {
 } from './fixtures.ts';
 
 /*
- * A leader falls silent, or its machine refuses connections: its process is dead, or a firewall
- * says so of a living one. The others are real replicas, which hear each other.
+ * Failover scenarios. The leader goes silent or refuses connections, because it crashed or is
+ * behind a firewall. The followers are real replicas that exchange messages.
  */
 
-/** On its way from one server to another. */
+/** The one-way network delay. */
 const delayMs = 2;
 const refusedAtMs = 1050;
 
@@ -45,7 +45,7 @@ const configOf = (ids: readonly NodeId[]): Config => ({
 
 type Link = (from: NodeId, to: NodeId) => boolean;
 
-/** Those who are left of so many servers, and what happens to them, in its order. */
+/** Simulates the followers of a cluster of `count` servers with a scripted leader. */
 class Followers {
   readonly all = new Map<NodeId, Replica>();
   readonly leader: NodeId;
@@ -62,7 +62,7 @@ class Followers {
     for (const id of ids.slice(0, -1)) this.all.set(id, replica({ id, terms: [1], config }));
   }
 
-  /** The leader starts a round, and these hear of it: not quite at the same moment. */
+  /** Delivers a new leader round to the given followers, at slightly different times. */
   startRound(nowMs: number, hearers: readonly NodeId[] = [...this.all.keys()]): void {
     this.#round += 1;
     const { leader } = this;
@@ -114,7 +114,7 @@ class Followers {
   }
 }
 
-/** All have heard the leader at 1000, and its machine refuses them soon after. */
+/** All followers see a round at 1000 ms, then the leader refuses their connections. */
 function refusedByAll(count: number, isHeard?: Link): Followers {
   const followers = new Followers(count, isHeard);
   followers.startRound(1000);
@@ -122,7 +122,7 @@ function refusedByAll(count: number, isHeard?: Link): Followers {
   return followers;
 }
 
-/** All have heard the leader at 1000, and never again. */
+/** All followers see a round at 1000 ms, then the leader goes silent. */
 function silentToAll(count: number): Followers {
   const followers = new Followers(count);
   followers.startRound(1000);
@@ -131,7 +131,7 @@ function silentToAll(count: number): Followers {
 
 const silenceEndsMs = 1000 + timings.electionTimeoutMs;
 
-/** Each hears only those beside it. */
+/** A chain topology, in which each server reaches only its neighbours. */
 const chainOf =
   (...names: readonly string[]): Link =>
   (from, to) =>
@@ -140,7 +140,7 @@ const chainOf =
 
 export const deadLeaderSchedules: readonly Demand[] = [
   ...[3, 5, 7].map(count => ({
-    title: `a silent leader of ${count} is replaced as soon as an election timeout is over, and once`,
+    title: `${count} servers replace a silent leader in one election, right after the timeout`,
     holds: () => {
       const followers = silentToAll(count).runUntil(silenceEndsMs);
       const isEarly = followers.countOf('preVoteStarted') > 0;
@@ -150,22 +150,22 @@ export const deadLeaderSchedules: readonly Demand[] = [
     },
   })),
   ...[3, 5, 7].map(count => ({
-    title: `a leader of ${count} whose machine refuses connections is replaced after two rounds`,
+    title: `${count} servers replace a leader that refuses connections after two heartbeats`,
     holds: () => refusedByAll(count).runUntil(1250).countOf('electionWon') === 1,
   })),
   ...[3, 5, 7].map(count => ({
-    title: `of ${count - 1} who have lost it at the same moment, one begins a term`,
+    title: `only one of ${count - 1} followers starts an election when all lose the leader at once`,
     holds: () => refusedByAll(count).runUntil(1400).countOf('electionStarted') === 1,
   })),
   {
-    title: 'four of seven, linked as a chain and all needed, agree on one of them',
+    title: 'four of seven servers elect a leader when connected only as a chain',
     holds: () => {
       const followers = refusedByAll(7, chainOf('n1', 'n4', 'n3', 'n5'));
       return followers.runUntil(2500).countOf('electionWon') === 1;
     },
   },
   {
-    title: 'whoever has a majority leaves a better one the time of a heartbeat to win',
+    title: 'a pre-candidate with a quorum waits one heartbeat for a higher-ranked one to win',
     holds: () => {
       const server = replica({ terms: [1] });
       missLeader(server, 3000);
@@ -178,7 +178,7 @@ export const deadLeaderSchedules: readonly Demand[] = [
     },
   },
   {
-    title: 'whoever was alone has had no turn: it comes back and ranks the candidates as before',
+    title: 'failed pre-votes of an isolated server do not change its pre-candidate ranking',
     holds: () => {
       const server = replica({ terms: [1] });
       for (let nowMs = 3000; nowMs < 9000; nowMs += 100) missLeader(server, nowMs);
@@ -187,7 +187,7 @@ export const deadLeaderSchedules: readonly Demand[] = [
     },
   },
   {
-    title: 'support that was given long ago elects nobody, by whatever way it comes',
+    title: 'a stale relayed pre-vote is not counted',
     holds: () => {
       const server = replica({ terms: [1] });
       missLeader(server, 9000);
@@ -200,7 +200,7 @@ export const deadLeaderSchedules: readonly Demand[] = [
     },
   },
   {
-    title: 'the turn passes on from a candidate that is heard by all, and hears nobody',
+    title: 'pre-votes move to the next pre-candidate when the first can send but not receive',
     holds: () => {
       const followers = refusedByAll(5, (_, to) => to !== 'n0');
       const isEarly = followers.runUntil(1200 + timings.electionTimeoutMs).countOf('electionWon');
@@ -209,7 +209,7 @@ export const deadLeaderSchedules: readonly Demand[] = [
     },
   },
   {
-    title: 'a living leader that a firewall hides from all costs no term: its next round comes',
+    title: 'refused connections start no pre-vote while the leader’s rounds still arrive',
     holds: () => {
       const followers = refusedByAll(3);
       for (let atMs = 1100; atMs < 3000; atMs += 100) followers.startRound(atMs);
@@ -217,7 +217,7 @@ export const deadLeaderSchedules: readonly Demand[] = [
     },
   },
   {
-    title: 'one who alone is refused, and hears the leader through others, costs no term',
+    title: 'a follower that the leader refuses starts no election while rounds are relayed to it',
     holds: () => {
       const followers = new Followers(3);
       followers.startRound(1000);
@@ -229,7 +229,7 @@ export const deadLeaderSchedules: readonly Demand[] = [
     },
   },
   {
-    title: 'that another server refuses connections says nothing of the leader',
+    title: 'a connection refused by another follower does not change the election deadline',
     holds: () => {
       const server = replica({ terms: [1] });
       const seen = { term: 1 as Term, round: 1 };
@@ -240,7 +240,7 @@ export const deadLeaderSchedules: readonly Demand[] = [
     },
   },
   {
-    title: 'a leader that says that it leads no more is not waited for',
+    title: 'a follower shortens its election timeout when the leader reports stepping down',
     holds: () => {
       const server = replica({ terms: [1] });
       const seen = { term: 1 as Term, round: 1 };
@@ -251,7 +251,7 @@ export const deadLeaderSchedules: readonly Demand[] = [
     },
   },
   {
-    title: 'a leader that is heard, and whose entries reach nobody, stands back for a while',
+    title: 'a leader whose replication stalls steps down and delays its next campaign',
     holds: () => {
       const { server, endedAtMs } = leadInVain({});
       const isBack = happen(server, endedAtMs + 1500, { type: 'tick' }) && server.role;
@@ -259,30 +259,33 @@ export const deadLeaderSchedules: readonly Demand[] = [
     },
   },
   {
-    title: 'it gives up sooner where all are near, and not where they are far',
+    title: 'a stalled leader steps down sooner when round trips are short',
     holds: () =>
       leadInVain({ roundTripMs: 5 }).endedAtMs <= 2400 &&
       leadInVain({ roundTripMs: 300 }).endedAtMs === leadInVain({}).endedAtMs,
   },
   {
-    title: 'it goes on while one of the others still catches up',
+    title: 'a stalled leader does not step down while a follower is catching up',
     holds: () => leadInVain({ isCatchingUp: true }).server.role === 'leader',
   },
   {
-    title: 'and while the others wait for a snapshot',
+    title: 'a stalled leader does not step down while its followers need a snapshot',
     holds: () => leadInVain({ base: at(1, 40) }).server.role === 'leader',
   },
   {
-    title: 'and where nobody could lead without it',
+    title: 'a stalled leader does not step down if the other voters have no quorum',
     holds: () => leadInVain({ others: ['n1'] }).server.role === 'leader',
   },
   {
-    title: 'and while an entry of megabytes may be on its way',
+    title: 'a stalled leader does not step down while a large entry may be in flight',
     holds: () => leadInVain({ bytes: 1_000_000 }).server.role === 'leader',
   },
 ];
 
-/** n0 leads from 1000 on, and its rounds are heard; when it leads no more, or until 6000. */
+/**
+ * Runs n0 as a leader whose rounds are acknowledged but whose entries are not, from 1000 ms until
+ * it steps down or 6000 ms.
+ */
 function leadInVain({
   others = ['n1', 'n2'],
   isCatchingUp = false,

@@ -1,4 +1,4 @@
-/** What must hold, as a sentence: for a unit test, and for whoever hunts planted bugs. */
+/** A named check that both the unit tests and the mutation runner use. */
 export type Demand = { readonly title: string; readonly holds: () => boolean };
 
 export const unmetOf = (demands: readonly Demand[]): string[] =>

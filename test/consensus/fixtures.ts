@@ -39,7 +39,7 @@ export const timings: Timings = {
   leaseMs: 900,
   clockDriftMax: 0.01,
 };
-/** What of it is told to others. */
+/** The timing settings that facts carry. */
 const { heartbeatIntervalMs, electionTimeoutMs, leaseMs } = timings;
 export const limits: Limits = {
   batchMaxBytes: 1000,
@@ -66,7 +66,7 @@ export const threeServers: Config = {
 
 export const listedServers = threeServers.members.map(({ id, address }) => ({ id, address }));
 
-/** Entries with the given terms, from `firstIndex` on: `entriesOf([1, 1, 2])`. */
+/** Creates entries with the given terms, starting at `firstIndex`. */
 export const entriesOf = (terms: readonly number[], firstIndex = 1, wallMs = 1): Entry[] =>
   terms.map((term, place) => ({
     index: (firstIndex + place) as LogIndex,
@@ -77,8 +77,8 @@ export const entriesOf = (terms: readonly number[], firstIndex = 1, wallMs = 1):
   }));
 
 /**
- * The server n0 (or another one) of n0, n1, n2, right after its start at time 0, with a log of the
- * given terms.
+ * Creates a replica (n0 by default) of the cluster n0, n1, n2 at time 0, with one log entry per
+ * element of `terms`.
  */
 export function replica(
   options: {
@@ -91,7 +91,7 @@ export function replica(
     config?: Config;
     wallMs?: number;
     remembered?: Partial<Remembered>;
-    /** Its log begins behind it: what was before is in a snapshot. */
+    /** The snapshot position after which the log starts. */
     base?: Position;
   } = {},
 ): Replica {
@@ -139,14 +139,14 @@ export function replica(
   });
 }
 
-/** The boot of which all facts are that name none. */
+/** Returns a peer's known boot, with the default incarnation of test facts. */
 const bootOfOther = (id: string): KnownBoot => ({
   id: nodeId(id),
   directoryId: directoryOf(id),
   incarnation: 1,
 });
 
-/** A fact in one line: `fact('n1', { term: 2, durable: at(2, 7) })`. */
+/** Creates a fact with defaults, for example `fact('n1', { term: 2, durable: at(2, 7) })`. */
 export function fact(
   owner: string,
   fields: Omit<Partial<Fact>, 'term'> & { term?: number } = {},
@@ -192,14 +192,14 @@ export function fact(
 
 export const fresh = (value: Fact, ageMs = 0): GossipEntry => ({ fact: value, ageMs });
 
-/** A message to n0 (or another one) from the owner of the first fact. */
+/** Creates a message from the owner of the first fact. */
 export function messageOf(
   body: MessageBody,
   facts: readonly Fact[],
   to: NodeId = nodeId('n0'),
 ): Message {
   const [own] = facts;
-  if (own === undefined) throw new Error('a message carries the fact of its sender');
+  if (own === undefined) throw new Error('a message needs at least the sender’s fact');
   return {
     envelope: {
       clusterId,
@@ -216,7 +216,7 @@ export function messageOf(
   };
 }
 
-/** A server hears a heartbeat that carries the facts; the first one is its sender's. */
+/** Delivers a heartbeat with the given facts, from the owner of the first. */
 export const hear = (server: Replica, nowMs: number, ...facts: readonly Fact[]): Effect[] =>
   receive(server, nowMs, { type: 'heartbeat', probeMs: 0 }, ...facts);
 
@@ -233,14 +233,14 @@ export const receive = (
 export const happen = (server: Replica, nowMs: number, event: Event): Effect[] =>
   step(server, event, moment(nowMs));
 
-/** The election timer of n0 runs out. */
+/** Fires the server's election timer. */
 export function missLeader(server: Replica, nowMs: number): Effect[] {
   server.election.deadline = moment(nowMs);
   server.heartbeatDeadline = moment(nowMs);
   return happen(server, nowMs, { type: 'tick' });
 }
 
-/** Lets n0 win the election of the next term with the vote of n1, and has its no-op on disk. */
+/** Elects n0 in the next term with n1's vote, and persists its no-op. */
 export function makeLeader(server: Replica, nowMs: number): void {
   missLeader(server, nowMs);
   const own = server.term;
@@ -249,7 +249,7 @@ export function makeLeader(server: Replica, nowMs: number): void {
   persistAll(server, nowMs);
 }
 
-/** Its machines have applied the whole log. */
+/** Reports that the state machine has applied the entire log. */
 export const applyAll = (server: Replica, nowMs: number, commandLevel = 1): Effect[] =>
   happen(server, nowMs, { type: 'applied', index: server.log.lastIndex, commandLevel });
 
@@ -266,43 +266,43 @@ export const ofType = <T extends Effect['type']>(
 ): Extract<Effect, { type: T }>[] =>
   effects.filter((effect): effect is Extract<Effect, { type: T }> => effect.type === type);
 
-/** What this server answers to those who have asked it for something. */
+/** Returns the responses to requests among the effects. */
 export const answersIn = (effects: readonly Effect[]): RequestAnswer[] =>
   ofType(effects, 'answered').map(({ answer }) => answer);
 
-/** The bodies of the messages among the effects, with their addressees. */
+/** Returns the body and recipient of each message among the effects. */
 export const sent = (effects: readonly Effect[]): (MessageBody & { to: string })[] =>
   ofType(effects, 'send').map(({ message }) => ({ ...message.body, to: message.envelope.to }));
 
-/** The kinds of events that a turn tells of, in their order. */
+/** Returns the types of the emitted cluster events, in order. */
 export const told = (effects: readonly Effect[]): string[] =>
   ofType(effects, 'tell').map(({ event }) => event.type);
 
-/** What is written down among the effects. */
+/** Merges the metadata that the effects persist. */
 export const rememberedIn = (effects: readonly Effect[]): Partial<Remembered> =>
   Object.assign({}, ...ofType(effects, 'remember').map(({ what }) => what));
 
-/** All facts of others get later and later numbers. */
+/** Increases with every call to `nextFact`, so that each fact supersedes earlier ones. */
 let sequence = 1000;
 export const news = (owner: string, fields: Parameters<typeof fact>[1] = {}): Fact => {
   sequence += 1;
   return fact(owner, { sequence, ...fields });
 };
 
-/** What happens at a heartbeat. */
+/** Fires the server's heartbeat timer. */
 export function beat(server: Replica, nowMs: number): Effect[] {
   server.heartbeatDeadline = moment(nowMs);
   return happen(server, nowMs, { type: 'tick' });
 }
 
-/** Of term 3, made by n1: n0 is not in it. */
+/** A configuration of term 3 that excludes n0. */
 export const withoutUs: Config = {
   ...threeServers,
   id: { term: 3 as Term, version: 9 },
   members: threeServers.members.filter(({ id }) => id !== 'n0'),
 };
 
-/** n1 tells n0 of a configuration. */
+/** Delivers a configuration from n1 to n0. */
 export function learn(server: Replica, nowMs: number, config: Config): Effect[] {
   const body = { type: 'heartbeat', probeMs: 0 } as const;
   const { id } = config;

@@ -20,8 +20,8 @@ import {
 } from './fixtures.ts';
 
 /*
- * Leases of which a random run shows only once in hundreds that they are too long: played through,
- * for the tests and for planted bugs.
+ * Scripted scenarios for lease bugs that only one in hundreds of random simulations would expose.
+ * Used by the unit tests and the mutation runner.
  */
 
 let sequence = 1000;
@@ -30,7 +30,7 @@ const news = (owner: string, fields: Parameters<typeof fact>[1] = {}): Fact => {
   return fact(owner, { sequence, ...fields });
 };
 
-/** n1 has seen the round of n0 and holds its log. */
+/** Makes n1 acknowledge n0's current round and entire log. */
 function follow(server: Replica, nowMs: number): void {
   const { term, log, leadership } = server;
   const seen = { term, round: leadership?.round ?? 0 };
@@ -38,7 +38,7 @@ function follow(server: Replica, nowMs: number): void {
   hear(server, nowMs, news('n1', { term, leader: nodeId('n0'), seen, durable }));
 }
 
-/** n0 leads since 1000, and n1 has said at a moment that it follows. */
+/** Returns n0, elected at 1000 ms and acknowledged by n1 at `confirmedAtMs`. */
 function leader(confirmedAtMs = 1010): Replica {
   const server = replica();
   makeLeader(server, 1000);
@@ -67,7 +67,7 @@ export const leaseSchedules: readonly Demand[] = [
     },
   },
   {
-    title: 'a lease counts from the start of its round, and is over before it is on any clock',
+    title: 'a lease runs from the start of its round and is shortened for clock drift',
     holds: () => {
       const server = leader(1000 + timings.leaseMs / 2);
       const isThere = leaseRemainingMs(server, moment(1000 + 0.9 * timings.leaseMs)) > 0;
@@ -76,7 +76,7 @@ export const leaseSchedules: readonly Demand[] = [
     },
   },
   {
-    title: 'a lease begins when the leader knows of all that older ones have committed',
+    title: 'a leader has no lease until an entry of its term commits',
     holds: () => {
       const server = replica({ terms: [1] });
       makeLeader(server, 1000);
@@ -89,7 +89,7 @@ export const leaseSchedules: readonly Demand[] = [
     },
   },
   {
-    title: 'a leader that hands over answers alone no more',
+    title: 'a leader releases its lease when it transfers leadership',
     holds: () => {
       const server = leader();
       const { term } = server;
@@ -102,7 +102,7 @@ export const leaseSchedules: readonly Demand[] = [
     },
   },
   {
-    title: 'a leader whose clock jumped answers alone after its next round, and promises no age',
+    title: 'a clock jump suspends lease reads and bounded-staleness reads until the next round',
     holds: () => {
       const server = leader();
       happen(server, 1020, { type: 'clockJumped' });
@@ -115,7 +115,7 @@ export const leaseSchedules: readonly Demand[] = [
     },
   },
   {
-    title: 'a voter owes the lease of the leader whose round it has seen, not that of its file',
+    title: 'a voter reports the old leader’s lease duration, not its own setting',
     holds: () => {
       const longerMs = 5 * timings.leaseMs;
       const server = replica({ term: 1, remembered: { leaseOwedMs: 0 } });
@@ -126,7 +126,7 @@ export const leaseSchedules: readonly Demand[] = [
     },
   },
   {
-    title: 'a voter that was restarted owes a whole lease',
+    title: 'a restarted voter assumes that a full lease started at its restart',
     holds: () => {
       const server = replica({ term: 1 });
       hear(server, 100, news('n1', { term: 2, role: 'candidate', last: at(9, 9) }));
@@ -135,7 +135,7 @@ export const leaseSchedules: readonly Demand[] = [
     },
   },
   {
-    title: 'a candidate that wins owes the lease of the old leader itself',
+    title: 'a new leader waits for an old lease that only it knows about',
     holds: () => {
       const longerMs = 50 * timings.leaseMs;
       const server = replica({ term: 1, remembered: { leaseOwedMs: 0 } });

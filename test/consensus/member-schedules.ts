@@ -20,9 +20,9 @@ import {
   withoutUs,
 } from './fixtures.ts';
 
-/* Narrow schedules around the members: those who come, and those who leave. */
+/* Scripted scenarios for rare interleavings while members join and leave. */
 
-/** n0 is removed; what is on its disk then. */
+/** Removes n0 from the cluster and returns the metadata that it persists. */
 function leave(): { remembered: Partial<Remembered>; isGone: boolean } {
   const server = replica({ terms: [1] });
   learn(server, 10, withoutUs);
@@ -36,7 +36,7 @@ function leave(): { remembered: Partial<Remembered>; isGone: boolean } {
 
 export const memberSchedules: readonly Demand[] = [
   {
-    title: 'a server that has left knows it at its next start, whoever is there to say so',
+    title: 'a removed server remembers its removal after a restart, without contacting peers',
     holds: () => {
       const { remembered, isGone } = leave();
       const again = replica({ terms: [1], term: 3, config: withoutUs, remembered });
@@ -45,7 +45,7 @@ export const memberSchedules: readonly Demand[] = [
     },
   },
   {
-    title: 'a server that has left comes back by a later configuration, and by no earlier one',
+    title: 'a removed server rejoins only through a configuration newer than its removal',
     holds: () => {
       const remembered = { isDeparted: true };
       const server = replica({ terms: [1], term: 3, config: withoutUs, remembered });
@@ -75,10 +75,10 @@ export const memberSchedules: readonly Demand[] = [
   },
   {
     title:
-      'a newcomer is named by what it says once it knows that it is awaited, not by older facts',
+      'a joining server becomes a learner only on a fact with the current configuration ID',
     holds: () => {
       const server = awaiting('n3');
-      // Of a directory that was given up long ago, and had been awaited in its time.
+      // A stale fact from a replaced directory that was joining under an older configuration.
       const fresh = { role: 'fresh', configId: threeServers.id } as const;
       hear(server, 1115, news('n3', { ...fresh, directoryId: directoryOf('given-up') }));
       const isEarly = isNamed(server);
@@ -88,7 +88,7 @@ export const memberSchedules: readonly Demand[] = [
     },
   },
   {
-    title: 'a newcomer waits while commands may be on their way that it does not know',
+    title: 'a joining server waits while unapplied entries may raise the feature level',
     holds: () => {
       const server = awaiting('n3');
       const proposals = [{ id: 1, payload: new Uint8Array(1) }];
@@ -106,7 +106,7 @@ export const memberSchedules: readonly Demand[] = [
 
 const isNamed = ({ config }: Replica): boolean => config?.members.at(-1)?.directoryId !== undefined;
 
-/** n0 leads, has applied all of its log, and a majority knows that this one is to come. */
+/** Returns n0 as a leader with its log applied, after a majority has accepted adding the server. */
 function awaiting(newcomer: string): Replica {
   const server = replica();
   makeLeader(server, 1000);

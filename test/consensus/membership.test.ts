@@ -56,7 +56,7 @@ const freshFact = (id: string, fields: Partial<Fact> = {}): Fact =>
     ...fields,
   } as never);
 
-test('the first server founds the cluster when all listed servers have answered it', t => {
+test('the first server bootstraps the cluster once all listed servers are ready', t => {
   const server = freshServer();
   hear(server, 1, freshFact('n1'));
   happen(server, 100, { type: 'tick' });
@@ -67,7 +67,7 @@ test('the first server founds the cluster when all listed servers have answered 
   t.is(ofType(effects, 'persistConfig').length, 1);
 });
 
-test('a server that has a configuration, another list, or answers an older founder stops the founding', t => {
+test('bootstrap is blocked by a server with a cluster, another server list or another bootstrap server', t => {
   const others = [
     freshFact('n2', { role: 'follower' }),
     freshFact('n2', { membersHash: 'other' }),
@@ -83,7 +83,7 @@ test('a server that has a configuration, another list, or answers an older found
   }
 });
 
-/** n1, fresh, hears of the founding configuration of n0, n1, n2. */
+/** Sends the bootstrap configuration to a fresh n1 and returns its resulting role. */
 function hearOfFounding(from: string, sponsor: string | undefined): string {
   const server = freshServer('n1');
   server.newcomer.sponsor = sponsor as never;
@@ -93,17 +93,17 @@ function hearOfFounding(from: string, sponsor: string | undefined): string {
   return server.role;
 }
 
-test('a fresh server joins only the founder that it has answered', t => {
+test('a fresh server joins a bootstrap server only if it accepted that data directory', t => {
   t.is(hearOfFounding('n0', 'another founder'), 'fresh');
   t.is(hearOfFounding('n0', directoryOf('n0')), 'follower');
 });
 
-test('a fresh server joins who has joined, and after a restart whoever it hears of', t => {
-  t.is(hearOfFounding('n2', 'another founder'), 'follower', 'n2 could not be founded with again');
-  t.is(hearOfFounding('n0', undefined), 'follower', 'it has answered nobody in this boot');
+test('a fresh server accepts the bootstrap configuration from another member, or after a restart', t => {
+  t.is(hearOfFounding('n2', 'another founder'), 'follower', 'n2 has already joined');
+  t.is(hearOfFounding('n0', undefined), 'follower', 'no bootstrap server was accepted since startup');
 });
 
-test('a wiped server is told that it is a stranger, and takes part in nothing', t => {
+test('a wiped server reports the directory mismatch and does not join', t => {
   const server = freshServer();
   const known = messageOf({ type: 'heartbeat', probeMs: 0 }, [
     fact('n1', { term: 7, role: 'leader' }),
@@ -119,7 +119,7 @@ test('a wiped server is told that it is a stranger, and takes part in nothing', 
   t.is(server.term, 0 as never);
 });
 
-test('messages of another cluster or to another server have no effect', t => {
+test('messages from another cluster or for another server are ignored', t => {
   const server = freshServer();
   const message = messageOf({ type: 'heartbeat', probeMs: 0 }, [freshFact('n1')]);
   for (const change of [{ clusterName: 'other' }, { to: nodeId('n2') }]) {
@@ -131,7 +131,7 @@ test('messages of another cluster or to another server have no effect', t => {
   t.true(sent(hear(server, 2, freshFact('n1'))).length > 0);
 });
 
-test('a newcomer says in which configuration it is awaited, and joins no older one', t => {
+test('a joining server reports the configuration that added it and ignores older ones', t => {
   const server = freshServer();
   const configured = (nowMs: number, config: Config): Effect[] => {
     const { envelope, body } = messageOf({ type: 'heartbeat', probeMs: 0 }, [fact('n1')]);
@@ -149,7 +149,7 @@ test('a newcomer says in which configuration it is awaited, and joins no older o
   const [reply] = ofType(configured(10, withOwnDirectory(newer, undefined)), 'send');
   t.deepEqual(reply?.message.envelope.facts[0]?.fact.configId, newer);
   configured(20, withOwnDirectory({ term: 3, version: 9 } as Config['id'], directoryOf('n0')));
-  t.is(server.config, undefined, 'who made it was deposed, or it is over');
+  t.is(server.config, undefined, 'the older configuration is obsolete');
   configured(30, withOwnDirectory({ ...newer, version: 4 }, directoryOf('n0')));
   t.deepEqual(server.config?.id, { ...newer, version: 4 });
 });

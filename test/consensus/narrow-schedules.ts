@@ -23,19 +23,18 @@ import {
 import { memberSchedules } from './member-schedules.ts';
 
 /*
- * Rules of which only a narrow schedule shows that they are broken: several things that seldom
- * happen must come together, and no random run may be relied on to meet them. Each schedule here
- * is played through, for the tests and for planted bugs.
+ * Scripted scenarios for safety rules that matter only when several rare events coincide, which
+ * random simulation cannot be relied on to produce. Used by the unit tests and the mutation runner.
  */
 
-/** n1 leads, and n0 asks it for the log. */
+/** Makes n0 open a pull stream to the leader n1. */
 function pullFromLeader(server: Replica, nowMs: number, term: number, last: Position): void {
   const leader = { term, role: 'leader', leader: nodeId('n1'), last } as const;
   const answer = { type: 'heartbeatReply', staleMs: undefined, upTo: at(0, 0) } as const;
   receive(server, nowMs, { ...answer, probeMs: nowMs - 1 }, news('n1', leader));
 }
 
-/** n1, which leads, sends entries of these terms behind a position. */
+/** Delivers a batch from the leader n1 with entries of the given terms after `prev`. */
 function deliver(
   server: Replica,
   nowMs: number,
@@ -50,7 +49,7 @@ function deliver(
   return receive(server, nowMs, { ...batch, path: [nodeId('n1')] }, news('n1', leader));
 }
 
-/** n0 of term 1 wins term 2 with the vote of n1, and holds its no-op durably. */
+/** Elects n0 in term 2 with the given vote from n1, and persists its no-op. */
 function electedWith(vote: Parameters<typeof fact>[1]): Replica {
   const server = replica({ term: 1, remembered: { leaseOwedMs: 0 } });
   missLeader(server, 2000);
@@ -62,7 +61,7 @@ function electedWith(vote: Parameters<typeof fact>[1]): Replica {
 
 const leases: readonly Demand[] = [
   {
-    title: 'a new leader commits nothing before the longest lease is over that a voter told of',
+    title: 'a new leader commits nothing until the leases reported by its voters expire',
     holds: () => {
       const server = electedWith({ olderLeaseMs: 500 });
       hear(server, 2010, news('n1', { term: 2, vote: nodeId('n0'), durable: at(2, 1) }));
@@ -72,7 +71,7 @@ const leases: readonly Demand[] = [
     },
   },
   {
-    title: 'a restarted voter owes the longest lease that it has heard of, not that of its file',
+    title: 'a restarted voter reports the persisted lease duration, not its own setting',
     holds: () => {
       const longerMs = 5 * timings.leaseMs;
       const before = replica({ term: 1, remembered: { leaseOwedMs: 0 } });
@@ -89,23 +88,23 @@ const leases: readonly Demand[] = [
 
 const acknowledgements: readonly Demand[] = [
   {
-    title: 'a leader that hears of a later term leads no more, and counts nobody who lives in it',
+    title: 'an acknowledgement from a later term deposes the leader and commits nothing',
     holds: () => {
       const server = replica({ terms: [1] });
       makeLeader(server, 1000);
-      // It holds our entry, and may have elected somebody since who does not.
+      // n1 holds our entry, but may since have elected a leader that does not.
       hear(server, 1001, news('n1', { term: 3, durable: at(2, 2), vote: nodeId('n2') }));
       return server.role === 'follower' && server.term === 3 && server.commit.index === 0;
     },
   },
   {
-    title: 'what the disk has done for an old log says nothing of what stands there now',
+    title: 'a disk write started before a truncation does not advance the durable index',
     holds: () => {
       const server = replica({ terms: [1, 2] });
       pullFromLeader(server, 10, 2, at(2, 3));
       deliver(server, 20, at(2, 2), [2]);
       const generation = server.log.generation;
-      // The write is under way when a later leader has other entries there.
+      // A new leader replaces the entry while its write is in flight.
       pullFromLeader(server, 30, 3, at(3, 3));
       deliver(server, 40, at(1, 1), [3, 3]);
       const isCut = lastPosition(server.log).term === 3 && server.log.lastIndex === 3;
@@ -116,10 +115,10 @@ const acknowledgements: readonly Demand[] = [
     },
   },
   {
-    title: 'a snapshot takes the place of no log that has come further',
+    title: 'a snapshot below the commit index is not installed',
     holds: () => {
       const server = replica({ terms: [1, 1, 1] });
-      // It is on its way while a leader tells how far it has committed.
+      // The commit index advances during the snapshot transfer.
       server.pulling.fetchingFrom = nodeId('n1');
       hear(server, 10, news('n1', { term: 1, commit: at(1, 3) }));
       happen(server, 20, { type: 'snapshotFetched', position: at(1, 2) });
@@ -127,7 +126,7 @@ const acknowledgements: readonly Demand[] = [
     },
   },
   {
-    title: 'a log that contradicts a snapshot begins anew behind it, however far it reaches',
+    title: 'a snapshot replaces a conflicting log, even a longer one',
     holds: () => {
       const server = replica({ terms: [1, 1, 1] });
       server.pulling.fetchingFrom = nodeId('n1');
@@ -138,8 +137,8 @@ const acknowledgements: readonly Demand[] = [
 ];
 
 /**
- * n0 comes up with three entries of what was more, and somebody answers its question: what it has
- * committed itself, and what it passes on.
+ * Returns a recovering n0 with three entries, after a heartbeat reply with the given commit
+ * position and horizon (`upTo`).
  */
 function recovering({
   commit,
@@ -161,7 +160,7 @@ function recovering({
 
 const recovery: readonly Demand[] = [
   {
-    title: 'that a log has lost a part is durable until it is whole again',
+    title: 'a server that lost log entries is still recovering after a restart',
     holds: () => {
       const before = replica({ terms: [1, 1] });
       const own = { incarnation: 0, term: 1, durable: at(1, 3) };
@@ -174,7 +173,7 @@ const recovery: readonly Demand[] = [
     },
   },
   {
-    title: 'a log that lost a part is whole when it holds durably what the leader had committed',
+    title: 'recovery ends once the leader’s commit position is durable locally',
     holds: () => {
       const server = recovering({ commit: at(2, 4) });
       const isEarly = !server.recovery.isRecovering;
@@ -185,24 +184,24 @@ const recovery: readonly Demand[] = [
     },
   },
   {
-    title: 'what it holds already is enough if the leader had committed no more',
+    title: 'recovery ends immediately if the log already has the leader’s commit position',
     holds: () => !recovering({ commit: at(2, 3) }).recovery.isRecovering,
   },
   {
-    title: 'but a leader confirms nothing before it has committed an entry of its own term',
+    title: 'recovery ignores a leader that has not committed an entry of its term',
     holds: () => recovering({ commit: at(1, 2) }).recovery.isRecovering,
   },
   {
-    title: 'nor does what it passes on, while its clock is not to be trusted, say how far it came',
+    title: 'recovery targets the leader’s commit position, not a lower position in `upTo`',
     holds: () => recovering({ commit: at(2, 4), upTo: at(2, 3) }).recovery.isRecovering,
   },
   {
-    title: 'nor does anybody but the leader',
+    title: 'recovery ignores a follower’s commit position',
     holds: () => recovering({ commit: at(2, 3), from: 'n2' }).recovery.isRecovering,
   },
 ];
 
-/** What n0 does on hearing this of itself, and of a candidate that would have its vote. */
+/** Delivers n0's own fact to it, in a message from an eligible candidate. */
 function hearOfItself(server: Replica, own: Parameters<typeof fact>[1]): Effect[] {
   const candidate = news('n1', { term: 5, role: 'candidate', last: at(9, 9) });
   return hear(server, 10, candidate, fact('n0', { incarnation: 1, sequence: 0, ...own }));
@@ -212,7 +211,7 @@ const hasStopped = (effects: readonly Effect[]): boolean =>
   ofType(effects, 'halt').length === 1 &&
   ofType(effects, 'persistVote').length + ofType(effects, 'send').length === 0;
 
-/** What a message to the server tells it of itself. */
+/** Returns the fact about server `id` that the effects send to that server. */
 const knownOf = (id: string, effects: readonly Effect[]): Fact | undefined =>
   ofType(effects, 'send')
     .filter(({ message }) => message.envelope.to === id)
@@ -221,7 +220,7 @@ const knownOf = (id: string, effects: readonly Effect[]): Fact | undefined =>
 
 const copies: readonly Demand[] = [
   {
-    title: 'an older copy that has stopped once stops at every start, however many boots it counts',
+    title: 'a server that detected a rollback halts again after a restart',
     holds: () => {
       const effects = hearOfItself(replica({ term: 5 }), { incarnation: 2, term: 5 });
       const again = replica({ term: 5, remembered: rememberedIn(effects) });
@@ -230,14 +229,14 @@ const copies: readonly Demand[] = [
   },
   {
     title:
-      'a copy whose boots have come as far is told by a vote, or a term, that it has forgotten',
+      'a server detects a rollback from a lost vote or term, even if its incarnation is current',
     holds: () =>
       hasStopped(hearOfItself(replica({ term: 5 }), { term: 5, vote: nodeId('n2') })) &&
       hasStopped(hearOfItself(replica({ term: 4 }), { incarnation: 0, term: 5 })) &&
       !hasStopped(hearOfItself(replica({ term: 5, vote: 'n2' }), { term: 5, vote: nodeId('n2') })),
   },
   {
-    title: 'what the others know of the boots of a server outlives their own restarts',
+    title: 'a restarted server remembers peer incarnations and denies a rolled-back peer its vote',
     holds: () => {
       const newest = nextIncarnation(4000, 0.5);
       const effects = hear(replica(), 10, news('n1', { incarnation: newest }));
@@ -253,7 +252,7 @@ const copies: readonly Demand[] = [
     },
   },
   {
-    title: 'a copy that speaks first is told all the same, whatever it has drawn',
+    title: 'a rolled-back peer is sent its known incarnation, whichever suffix is higher',
     holds: () =>
       [0.4, 0.6].every(draw => {
         const server = replica();
@@ -266,7 +265,7 @@ const copies: readonly Demand[] = [
       }),
   },
   {
-    title: 'a copy that counts as many boots as the original is told apart by what was drawn',
+    title: 'a rollback with an equal boot count is detected by the incarnation’s random suffix',
     holds: () => {
       const [own, other] = [nextIncarnation(4000, 0.9), nextIncarnation(4000, 0.1)];
       const server = replica({ incarnation: own });
@@ -275,7 +274,7 @@ const copies: readonly Demand[] = [
     },
   },
   {
-    title: 'a log that reaches as far, and ends in an older term, has lost what was held there',
+    title: 'log loss is detected when the log is long enough but ends in an older term',
     holds: () => {
       const server = replica({ terms: [1, 1, 1, 1], term: 5, vote: 'n2' });
       hearOfItself(server, { incarnation: 0, term: 4, durable: at(4, 3) });

@@ -19,11 +19,14 @@ import {
   timings,
 } from './fixtures.ts';
 
-/* From whom a follower pulls when links come and go: n0 follows n1, and n2 is there, too. */
+/*
+ * Scenarios for sync source selection as links fail and recover. n1 is the leader; n0 and n2
+ * follow.
+ */
 
 const { heartbeatIntervalMs } = timings;
 
-/** A follower whose messages reach those who answer it. */
+/** Drives the follower n0 with scripted heartbeat replies. */
 class Follower {
   readonly server: Replica = replica({ terms: [1] });
   #sequence = 0;
@@ -32,7 +35,10 @@ class Follower {
     return this.server.pulling.stream?.source === source;
   }
 
-  /** n1 leads, and its log reaches up to there; n2 follows it. */
+  /**
+   * Delivers a heartbeat reply from the leader n1, whose log ends at `lastIndex`, or from the
+   * follower n2.
+   */
   answer(from: 'n1' | 'n2', nowMs: number, lastIndex = 1, roundTripMs = 0): void {
     this.#sequence += 1;
     const seen = { term: 1 as Term, round: this.#sequence };
@@ -52,14 +58,14 @@ class Follower {
   }
 }
 
-/** It hears of the leader from n2, and pulls from there; then it reaches the leader itself. */
+/** Returns a follower that pulls from n2 because it has not reached the leader yet. */
 function onDetour(): Follower {
   const follower = new Follower();
   follower.answer('n2', 10);
   return follower;
 }
 
-/** n2 wants what comes behind the third entry from n0, which has got only one yet, from n1. */
+/** Makes n2 request the entries after index 3 from n0, which has only one entry so far. */
 function askedTooEarly(): { readonly server: Replica; readonly effects: readonly Effect[] } {
   const follower = new Follower();
   follower.answer('n1', 10, 5);
@@ -75,7 +81,7 @@ const answersTo = (effects: readonly Effect[]): string[] =>
     .filter(({ message }) => message.envelope.to === 'n2')
     .map(({ message }) => message.body.type);
 
-/** When a follower goes over from the leader, far away, to a neighbour that pulls from there, too. */
+/** Returns the time at which a follower switches from a distant leader to a nearby follower. */
 function goesOverAtMs(id: 'n0' | 'n2'): number {
   const neighbour = id === 'n0' ? 'n2' : 'n0';
   const server = replica({ id: nodeId(id), terms: [1] });
@@ -102,11 +108,11 @@ function goesOverAtMs(id: 'n0' | 'n2'): number {
   return Number.POSITIVE_INFINITY;
 }
 
-/** n0 was owed an entry by n2 from 100 on; it came when it was left already, if at all. */
+/** Returns the pull timeout for n2 at `nowMs`, after one batch that took `latencyMs` to arrive. */
 function patienceAfter(neededMs: number, nowMs: number, isThere = true): number {
   const { server } = onDetour();
   const peer = server.peers.get(nodeId('n2'));
-  if (peer === undefined) throw new Error('n2 is a peer');
+  if (peer === undefined) throw new Error('expected n2 to be a peer');
   if (isThere) peer.confirmedAt = moment(nowMs);
   expectEntries(server, peer.id, moment(100));
   const batch = {
@@ -121,18 +127,18 @@ function patienceAfter(neededMs: number, nowMs: number, isThere = true): number 
 
 const nearSchedules: readonly Demand[] = [
   {
-    title: 'a source that has needed long for an entry is waited for twice as long, for a while',
+    title: 'the pull timeout is twice the source’s recent latency, until the sample expires',
     holds: () =>
       patienceAfter(1500, 2000) === 3000 &&
       patienceAfter(1500, 20_000) === heartbeatIntervalMs &&
       patienceAfter(1, 2000) === heartbeatIntervalMs,
   },
   {
-    title: 'but not when it does not answer at all',
+    title: 'the pull timeout is not extended for a source whose link is down',
     holds: () => patienceAfter(1500, 2000, false) === heartbeatIntervalMs,
   },
   {
-    title: 'whoever is asked for what is on its way to it lets the puller wait, and serves it then',
+    title: 'a sync source holds a pull that is slightly ahead and serves it after catching up',
     holds: () => {
       const { server, effects } = askedTooEarly();
       const { pullId = 0 } = server.pulling.stream ?? {};
@@ -144,7 +150,7 @@ const nearSchedules: readonly Demand[] = [
     },
   },
   {
-    title: 'it refuses after a heartbeat in which it has not got that',
+    title: 'a sync source refuses a held pull if it has not caught up within a heartbeat',
     holds: () => {
       const { server } = askedTooEarly();
       const effects = happen(server, 20 + heartbeatIntervalMs, { type: 'tick' });
@@ -153,7 +159,7 @@ const nearSchedules: readonly Demand[] = [
   },
   {
     title:
-      'of two neighbours far from the leader one pulls from the other, the first by name later',
+      'of two neighbours far from the leader, the higher ID switches to the other first',
     holds: () => {
       const [first, second] = [goesOverAtMs('n0'), goesOverAtMs('n2')];
       return second < 6000 && first > second + 2000 && first < 12_000;
@@ -163,7 +169,7 @@ const nearSchedules: readonly Demand[] = [
 
 export const sourceSchedules: readonly Demand[] = [
   {
-    title: 'a detour ends with the next heartbeat after the leader was reached',
+    title: 'a follower switches back to the leader within a heartbeat of reaching it',
     holds: () => {
       const follower = onDetour();
       const wasOnDetour = follower.pullsFrom('n2');
@@ -173,10 +179,10 @@ export const sourceSchedules: readonly Demand[] = [
     },
   },
   {
-    title: 'who gets nothing for a heartbeat although the leader has more asks the leader',
+    title: 'a follower switches to the leader when its source lags for a heartbeat',
     holds: () => {
       const follower = onDetour();
-      // Chosen because it is closer, and that is no detour.
+      // Pretend that n2 was chosen for being closer, not because the leader was unreachable.
       follower.server.pulling.isDetour = false;
       follower.answer('n1', 20, 5);
       follower.answer('n2', 20 + heartbeatIntervalMs);
@@ -186,7 +192,7 @@ export const sourceSchedules: readonly Demand[] = [
     },
   },
   {
-    title: 'a source that is farther away than a heartbeat is given two round trips to answer',
+    title: 'a follower waits two round trips for a high-latency sync source',
     holds: () => {
       const follower = new Follower();
       const roundTripMs = 1.2 * heartbeatIntervalMs;

@@ -11,7 +11,7 @@ import {
   threeServers,
 } from './fixtures.ts';
 
-test('looking at a replica changes nothing of it, whatever is looked at', t => {
+test('reading a view does not modify the replica', t => {
   const server = replica({ terms: [1, 1] });
   makeLeader(server, 1000);
   hear(server, 1001, fact('n1', { term: 2, sequence: 200 }));
@@ -34,7 +34,7 @@ test('looking at a replica changes nothing of it, whatever is looked at', t => {
   );
 });
 
-test('what a server says of itself is shown as of now, also when nobody has been told of it', t => {
+test('describe shows the server’s current state even if it has not been published', t => {
   const server = replica({ terms: [1] });
   server.durableIndex = 0 as never;
   happen(server, 5, { type: 'persisted', logGeneration: 0, index: 1 as never });
@@ -42,7 +42,7 @@ test('what a server says of itself is shown as of now, also when nobody has been
   t.is(own?.fact.durable.index, 1 as never);
 });
 
-test('a server that is alone goes on saying what there is to say, for its own host', t => {
+test('a single-server cluster keeps publishing its own fact', t => {
   const members = threeServers.members.slice(0, 1);
   const server = replica({ terms: [1], config: { ...threeServers, members } });
   const said = (nowMs: number) => {
@@ -56,7 +56,7 @@ test('a server that is alone goes on saying what there is to say, for its own ho
   t.true((second?.sequence ?? 0) > (first?.sequence ?? 0));
 });
 
-test('founders that were never heard of know the commands of a cluster that begins, newcomers need not', t => {
+test('membersBelow assumes that silent voters of a new cluster support the level, but not learners', t => {
   const [own, founder] = threeServers.members;
   const newcomer = { ...founder, id: nodeId('n3'), isVoter: false, directoryId: undefined };
   const members = [own, founder, newcomer] as typeof threeServers.members;

@@ -26,7 +26,10 @@ import {
   threeServers,
 } from './fixtures.ts';
 
-/* What is believed from whom, as a list of demands: for the tests, and for planted bugs. */
+/*
+ * Scenarios for which messages and configurations a server trusts. Used by the unit tests and the
+ * mutation runner.
+ */
 
 const greeting: MessageBody = { type: 'heartbeat', probeMs: 0 };
 
@@ -56,7 +59,7 @@ const configOf = (names: readonly string[], directory = directoryOf, term = 5): 
 
 const elsewhere = (name: string): DirectoryId => `elsewhere-${name}` as DirectoryId;
 
-/** Is the configuration on the disk of n0 after n1 (or another one) has sent it? */
+/** Whether n0 persists the configuration after receiving it from the fact's owner. */
 function isAdopted(config: Config, own: Fact, fields: Partial<Envelope> = {}): boolean {
   const effects = hear(replica({ term: 1 }), { config, ...fields }, own);
   return ofType(effects, 'persistConfig').length > 0;
@@ -70,7 +73,7 @@ const isUntouched = (server: Replica, effects: readonly Effect[]): boolean =>
 
 const adoption: readonly Demand[] = [
   {
-    title: 'nothing of another cluster is read, not even from a member of ours by directory',
+    title: 'a message from another cluster is ignored, even with a member’s data directory',
     holds: () => {
       const server = replica({ term: 1 });
       const fields = { clusterId: 'another' as ClusterId, term: 7 as never };
@@ -79,50 +82,50 @@ const adoption: readonly Demand[] = [
     },
   },
   {
-    title: 'a configuration of other directories is not adopted, whatever its names are',
+    title: 'a configuration with the same names but other data directories is rejected',
     holds: () => {
       const own = fact('n1', { directoryId: elsewhere('n1') });
       return !isAdopted(configOf(['n0', 'n1', 'n2'], elsewhere), own);
     },
   },
   {
-    title: 'a configuration with no voter of ours is not adopted, not even from a member',
+    title: 'a configuration that shares no voter is rejected, even from a member',
     holds: () => !isAdopted(configOf(['n5', 'n6', 'n7']), fact('n1')),
   },
   {
-    title: 'a configuration that follows from ours is adopted from a member of ours',
+    title: 'a configuration that shares a voter is adopted from a current member',
     holds: () => isAdopted(configOf(['n1', 'n5', 'n6']), fact('n1')),
   },
   {
-    title: 'or from one of its own members that is none of ours',
+    title: 'a configuration that shares a voter is adopted from one of its new members',
     holds: () => isAdopted(configOf(['n1', 'n5', 'n6']), fact('n5')),
   },
   {
-    title: 'but not from anybody else',
+    title: 'a configuration is rejected if the sender is in neither it nor the current one',
     holds: () =>
       !isAdopted(configOf(['n1', 'n2', 'n5']), fact('n9')) &&
       !isAdopted(configOf(['n1', 'n2', 'n5']), fact('n1', { directoryId: elsewhere('n1') })),
   },
   {
-    title: 'who slept while all others were replaced is reached by what names its directory',
+    title: 'a server adopts a configuration that lists it, even if all voters were replaced',
     holds: () => {
       const { members, ...rest } = configOf(['n0', 'n5', 'n6']);
-      // It was made a learner meanwhile: no voter is left of those that it knows.
+      // Make n0 a learner, so that the two configurations share no voter.
       const named = members.map(member => ({ ...member, isVoter: member.id !== 'n0' }));
       return isAdopted({ ...rest, members: named }, fact('n5'));
     },
   },
   {
-    title: 'a configuration that says it is of another cluster than its message is not adopted',
+    title: 'a configuration is rejected if its cluster ID differs from the envelope’s',
     holds: () =>
       !isAdopted({ ...configOf(['n0', 'n1']), clusterId: 'another' as ClusterId }, fact('n1')),
   },
 ];
 
-/** Numbers that end a server which believes them. */
+/** Values that would disable a server if it accepted them. */
 const tooFar: readonly number[] = [Number.NaN, -1, 2 ** 53 - 1, 2 ** 53, Number.POSITIVE_INFINITY];
 
-/** All copies of a message in which one of its numbers is another one. */
+/** Yields a copy of `value` for each number in it, with that number replaced. */
 export function* withEachNumber(value: unknown, by: number): Generator<unknown> {
   if (typeof value === 'number') yield by;
   if (typeof value !== 'object' || value === null || value instanceof Uint8Array) return;
@@ -171,14 +174,16 @@ export const bodies = [
   { type: 'updatePositionReply' },
 ] as unknown as readonly MessageBody[];
 
-/** An envelope with everything in it, so that every number has its turn. */
+/** Returns an envelope with all optional parts, so that every numeric field is tested. */
 export const wholeEnvelope = (): Envelope => ({
   ...messageOf(greeting, [fact('n1', { term: 1 }), fact('n2', { term: 1 })]).envelope,
   config: { ...threeServers, id: { term: 1, version: 2 } as Config['id'] },
   digest: [{ owner: nodeId('n1'), incarnation: 1, sequence: 1 }],
 });
 
-/** What a server must not believe: the messages of this kind that had an effect all the same. */
+/**
+ * Replaces each number of a message in turn and returns the cases that still affected the server.
+ */
 function believed(body: MessageBody, by: number): string[] {
   const found: string[] = [];
   for (const changed of withEachNumber({ envelope: wholeEnvelope(), body }, by)) {
@@ -191,11 +196,11 @@ function believed(body: MessageBody, by: number): string[] {
 
 const bounds: readonly Demand[] = [
   ...tooFar.map(by => ({
-    title: `no number of any message may be ${by}`,
+    title: `a message is dropped if any of its numbers is ${by}`,
     holds: () => bodies.flatMap(body => believed(body, by)).length === 0,
   })),
   {
-    title: 'a term beyond all that elections can have made is refused, a later one is followed',
+    title: 'a higher term is adopted only if it is at most 2^32 ahead',
     holds: () => {
       const far = replica({ term: 1 });
       hear(far, { term: (2 + leapMax) as never }, fact('n1', { term: 2 + leapMax }));
@@ -205,7 +210,7 @@ const bounds: readonly Demand[] = [
     },
   },
   {
-    title: 'whatever is believed can still be counted up, and read at the next start',
+    title: 'a term above 2^52 is rejected, so terms remain safe integers',
     holds: () => {
       const server = replica({ term: countMax - 1 });
       hear(server, { term: (countMax + 1) as never }, fact('n1', { term: countMax + 1 }));
@@ -215,7 +220,7 @@ const bounds: readonly Demand[] = [
     },
   },
   {
-    title: 'an answer to a question that is still to come proves nothing',
+    title: 'a heartbeat reply that echoes a future send time is ignored',
     holds: () => {
       const server = replica({ term: 1 });
       const body = { type: 'heartbeatReply', probeMs: 101, staleMs: 0, upTo: at(0, 0) } as const;
@@ -227,5 +232,5 @@ const bounds: readonly Demand[] = [
 
 export const demands: readonly Demand[] = [...adoption, ...bounds];
 
-/** What is believed although it should not be, or the other way round. */
+/** Returns the titles of the scenarios that fail. */
 export const checkWhoseMessage = (): string[] => unmetOf(demands);

@@ -25,7 +25,7 @@ import {
 import { at, entriesOf, fact } from '../consensus/fixtures.ts';
 import { bodies, wholeEnvelope, withEachNumber } from '../consensus/whose-message.ts';
 
-/* Through the real encoder and decoder: what a server says is what its peer hears. */
+/* Round-trip tests through the real protobuf encoder and decoder. */
 
 const { service } = ServerToServer;
 const overWire = <Key extends 'Heartbeat' | 'PullEntries'>(
@@ -40,7 +40,7 @@ const overWire = <Key extends 'Heartbeat' | 'PullEntries'>(
 const includeDirs = ['proto', 'test/transport'];
 const options = { longs: Number, enums: String, defaults: true, oneofs: true, includeDirs };
 const { Say } = loadSync('fact-codec.proto', options)['gossipraft.FactCodec'] as ServiceDefinition;
-/** A fact as the library knows it, from its own bytes and from ours. */
+/** The protobuf library's codec for facts, as a reference for ours. */
 const byLibrary = {
   write: (fact: object): Buffer => Say?.requestSerialize(fact) as Buffer,
   read: (bytes: Buffer): object => Say?.requestDeserialize(bytes) as object,
@@ -179,7 +179,7 @@ test('envelopes round-trip, 64-bit numbers exactly', t => {
   );
 });
 
-test('facts are written as a library writes them, and read as it reads them', t => {
+test('the fact codec is compatible with the protobuf library in both directions', t => {
   fc.assert(
     fc.property(anyFact, fact => {
       const bytes = byLibrary.write(inLibraryWords(fact));
@@ -190,7 +190,7 @@ test('facts are written as a library writes them, and read as it reads them', t 
   );
 });
 
-test('a fact is passed on as it came, with what a later version has added', t => {
+test('a relayed fact keeps unknown fields from newer versions', t => {
   const added = Buffer.of(0xc2, 0x3e, 2, 1, 2, 0xc8, 0x3e, 0xff, 1, 0xcd, 0x3e, 0, 0, 0, 0);
   const bytes = Buffer.concat([writeFact(fact('n1')), added]);
   t.deepEqual(readFact(bytes), fact('n1'));
@@ -199,13 +199,13 @@ test('a fact is passed on as it came, with what a later version has added', t =>
     try {
       readFact(bytes.subarray(0, end));
     } catch (error) {
-      t.is((error as Error).name, 'MalformedMessage', `cut at ${end}`);
+      t.is((error as Error).name, 'MalformedMessage', `truncated at byte ${end}`);
     }
   }
 });
 
 const assembly = () => new Assembly({ usedBytes: 0, maxBytes: wholeMaxBytes });
-/** What the puller's transport hands to its core. */
+/** Encodes and decodes a pull reply, and returns the messages that the puller would receive. */
 const heard = (reply: Extract<MessageBody, { type: 'pullBatch' | 'pullRefused' }>) => {
   const parts = assembly();
   return [...writePullReply(reply)].map(part =>
@@ -213,7 +213,7 @@ const heard = (reply: Extract<MessageBody, { type: 'pullBatch' | 'pullRefused' }
   );
 };
 
-test('answers of a source round-trip', t => {
+test('pull replies round-trip', t => {
   fc.assert(
     fc.property(anyReply, reply => {
       t.deepEqual(plain(heard(reply)), plain([reply]));
@@ -222,7 +222,7 @@ test('answers of a source round-trip', t => {
   );
 });
 
-test('entries of any size come in messages that are small, whole and in their order', t => {
+test('entries of any size are split into bounded messages and reassembled in order', t => {
   const sizes = fc.array(fc.oneof(fc.nat(2000), fc.nat(4 * pieceMaxBytes)), { maxLength: 8 });
   fc.assert(
     fc.property(sizes, fc.nat(255), (payloadSizes, fill) => {
@@ -261,7 +261,7 @@ test('entries of any size come in messages that are small, whole and in their or
   );
 });
 
-test('numbers that a double cannot hold, unknown roles and missing parts are refused', t => {
+test('decoding rejects unsafe integers, unknown roles and missing fields', t => {
   const readWith = (fields: object) => () =>
     readFact(byLibrary.write({ ...inLibraryWords(fact('n1')), ...fields }));
   t.throws(readWith({ term: 2 ** 53 - 1 }), { message: /fact\.term is 9007199254740991/ });
@@ -279,7 +279,7 @@ test('numbers that a double cannot hold, unknown roles and missing parts are ref
   t.throws(() => readPullReply({ envelope: null } as never, assembly()), { message: /neither/ });
 });
 
-test('every number on the wire is checked: no NaN, nothing below 0, nothing too far', t => {
+test('decoding rejects NaN, negative and oversized values in every numeric field', t => {
   const envelope = writeEnvelope(wholeEnvelope());
   const readers: (readonly [string, unknown, (wire: never) => unknown])[] = [
     ['envelope', overWire('Heartbeat', 'request', { envelope }).envelope, readEnvelope],
@@ -308,7 +308,7 @@ test('every number on the wire is checked: no NaN, nothing below 0, nothing too 
   }
 });
 
-test('unknown values of an enumeration are refused, never taken for another one', t => {
+test('decoding rejects unknown enum values', t => {
   const entry = { index: 1, term: 1, wallMs: 1, payload: new Uint8Array() };
   const position = { term: 1, index: 1 };
   const place = { pullId: 1, prev: position, sourceLast: position };

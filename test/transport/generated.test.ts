@@ -8,7 +8,7 @@ import test from 'ava';
 const run = promisify(execFile);
 const folder = 'src/transport/generated';
 
-test('the types are those of the proto files: npm run generate changes nothing', async t => {
+test('the generated types are up to date with the proto files', async t => {
   const target = mkdtempSync(join(tmpdir(), 'gossip-raft-types-'));
   t.teardown(() => rmSync(target, { recursive: true }));
   const { scripts } = JSON.parse(readFileSync('package.json', 'utf8'));

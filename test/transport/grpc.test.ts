@@ -6,7 +6,7 @@ import { service as healthService } from 'grpc-health-check';
 import { TestCluster } from '../fixtures/test-cluster.ts';
 import { until } from '../fixtures/until.ts';
 
-test('the standard health service answers', async t => {
+test('the standard gRPC health service reports SERVING', async t => {
   const cluster = await TestCluster.start(t, { count: 1 });
   const { port } = JSON.parse(readFileSync(join(cluster.folder, 'n0.json'), 'utf8')).nodes.n0;
   const client = new Client(`127.0.0.1:${port}`, credentials.createInsecure());

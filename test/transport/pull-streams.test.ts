@@ -1,10 +1,10 @@
 import test from 'ava';
 import { checkPullStreams, checkTailBytes } from './pull-streams.ts';
 
-test('a puller is given whole entries in their order, whatever happens to the stream', t => {
+test('pulled entries arrive intact and in order despite loss, duplication and stream restarts', t => {
   t.is(checkPullStreams(300), undefined);
 });
 
-test('entries that are kept hold no bytes of others', t => {
+test('cached log entries do not retain larger shared buffers', t => {
   t.is(checkTailBytes(), undefined);
 });

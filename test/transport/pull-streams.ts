@@ -10,16 +10,15 @@ import { MalformedMessage } from '../../src/transport/wire/validate.ts';
 import { at, entriesOf, fact, messageOf, moment, replica } from '../consensus/fixtures.ts';
 
 /*
- * Goal: whatever a puller's transport hands to its core is an entry of the source, whole and in its
- * place; and what a server keeps in memory is not more than it counts.
- * Method: random streams of one source, in which messages get lost or come twice, and which begin
- * anew in the middle; and entries whose bytes lie in buffers of others.
+ * Checks that the transport delivers only intact entries at the right positions, using random pull
+ * streams with lost and duplicated messages and a restart midway. Also checks that the log tail
+ * retains about as much memory as it accounts for.
  */
 
 const entryCount = 6;
 const batchesPerStream = 3;
 
-/** Takes messages as slowly as it likes. */
+/** A fake stream that buffers messages until the test reads them. */
 class Wire implements MessageStream<PullEntriesReply> {
   readonly writableEnded = false;
   readonly #underWay: { readonly message: PullEntriesReply; readonly taken: () => void }[] = [];
@@ -44,7 +43,7 @@ function randomEntries(random: Random): Entry[] {
   }));
 }
 
-/** What is wrong with what pullers have got; undefined when all is well. */
+/** Runs random pull streams and returns the first failure, or undefined if all pass. */
 export function checkPullStreams(runs: number): string | undefined {
   for (let run = 1; run <= runs; run += 1) {
     const problem = pullOnce(new Random(run));
@@ -61,7 +60,7 @@ function pullOnce(random: Random): string | undefined {
   const wire = new Wire();
   const answers = new PullAnswers(wire);
   const loss = random.pick([0, 0.1, 0.4] as const);
-  /** 0 when a message is lost, 2 when it comes twice. */
+  /** How often to deliver a message: 0 if it is lost, 2 if it is duplicated, otherwise 1. */
   const copies = (): number => (random.chance(loss) ? 2 * random.below(2) : 1);
   sendAll(answers, 1, entries);
   for (const reply of taken(wire, random.below(4))) puller.hear(reply, copies());
@@ -71,7 +70,7 @@ function pullOnce(random: Random): string | undefined {
     if (reply.batch?.pullId === 1) staleBytes += bytesOf(reply);
     puller.hear(reply, copies());
   }
-  if (staleBytes > 3 * pieceMaxBytes) return `${staleBytes} bytes of a stream that is over came`;
+  if (staleBytes > 3 * pieceMaxBytes) return `received ${staleBytes} bytes of an abandoned stream`;
   return puller.problem ?? (loss > 0 ? undefined : puller.missing());
 }
 
@@ -101,7 +100,7 @@ function sendAll(answers: PullAnswers, pullId: number, entries: readonly Entry[]
   }
 }
 
-/** Reads as a server does, and compares with what the source has. */
+/** Decodes pull replies as a server does and compares the entries with the source's. */
 class Puller {
   readonly #entries: readonly Entry[];
   readonly #got = new Set<number>();
@@ -123,14 +122,14 @@ class Puller {
       if (body.type === 'pullBatch') this.#take(body);
     } catch (error) {
       if (!(error instanceof MalformedMessage)) throw error;
-      // The link is opened anew.
+      // A real link would reconnect here.
       this.#assembly = newAssembly();
     }
   }
 
   missing(): string | undefined {
     const [first] = this.#entries.filter(({ index }) => !this.#got.has(index));
-    return first === undefined ? undefined : `entry ${first.index} did not come`;
+    return first === undefined ? undefined : `entry ${first.index} was not received`;
   }
 
   #take({ prev, entries }: PullBatch): void {
@@ -150,7 +149,7 @@ class Puller {
 
 const newAssembly = (): Assembly => new Assembly({ usedBytes: 0, maxBytes: wholeMaxBytes });
 
-/** Whether entries that lie in large buffers of others are kept without these. */
+/** Returns a failure message if appended entries retain the large buffers that they arrived in. */
 export function checkTailBytes(): string | undefined {
   const server = replica({ term: 1 });
   for (let index = 1; index <= 200; index += 1) {
@@ -162,5 +161,5 @@ export function checkTailBytes(): string | undefined {
   const buffers = new Set(tail.map(({ payload }) => payload.buffer));
   const heldBytes = [...buffers].reduce((sum, { byteLength }) => sum + byteLength, 0);
   if (heldBytes <= 1.25 * tailBytes) return undefined;
-  return `the newest entries hold ${heldBytes} bytes, and are counted as ${tailBytes}`;
+  return `the log tail retains ${heldBytes} bytes but accounts for ${tailBytes}`;
 }

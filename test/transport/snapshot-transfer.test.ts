@@ -39,7 +39,7 @@ import { until } from '../fixtures/until.ts';
 
 type Call = Parameters<ServerToServerHandlers['FetchSnapshot']>[0];
 
-/** The connection is lost after so many bytes of the snapshot. */
+/** Aborts the call after the given number of snapshot bytes. */
 function breakAfter(call: Call, bytes: number): void {
   const write = call.write.bind(call);
   let sent = 0;
@@ -67,7 +67,7 @@ function stateWith(keys: number): ReplicatedState {
   return state;
 }
 
-test('a transfer that breaks off goes on where it was, and then brings what was posted', async t => {
+test('an interrupted snapshot transfer resumes at its offset and then copies the journal', async t => {
   const root = mkdtempSync(join(tmpdir(), 'gossip-raft-transfer-'));
   t.teardown(() => rmSync(root, { recursive: true, force: true }));
   const [source, target] = [join(root, 'source'), join(root, 'target')];
@@ -133,7 +133,7 @@ test('a transfer that breaks off goes on where it was, and then brings what was 
   t.is(snapshotPaths(nodeFileSystem, target).length, 1);
 });
 
-/** A source that sends this file, whatever it is, and a posted object after it. */
+/** Starts a source that sends `content()` as its snapshot, followed by one journal entry. */
 async function serveFile(t: ExecutionContext, content: () => Buffer) {
   const [port = 0] = await freePorts(1);
   const served = { port, openCount: 0 };
@@ -156,7 +156,7 @@ async function serveFile(t: ExecutionContext, content: () => Buffer) {
   return served;
 }
 
-test('nothing of a snapshot that is damaged, or of another cluster, counts: no posted object either', async t => {
+test('a corrupt snapshot or one from another cluster is rejected along with its journal entries', async t => {
   const root = mkdtempSync(join(tmpdir(), 'gossip-raft-transfer-'));
   t.teardown(() => rmSync(root, { recursive: true, force: true }));
   const [source, target] = [join(root, 'source'), join(root, 'target')];
@@ -190,10 +190,10 @@ test('nothing of a snapshot that is damaged, or of another cluster, counts: no p
   sent = sound;
   t.is((await fetcher.fetch('n1' as NodeId))?.position.index, 9 as LogIndex);
   t.is(received.lastSeq, 1);
-  await until('no source sends any more', () => served.openCount === 0);
+  await until('all snapshot streams are closed', () => served.openCount === 0);
 });
 
-test('who is no member gets no snapshot', async t => {
+test('a snapshot request from a non-member is rejected', async t => {
   const [port = 0] = await freePorts(1);
   const serving = new SnapshotSource({
     isMember: () => false,
@@ -222,7 +222,7 @@ test('who is no member gets no snapshot', async t => {
 
 const position = { term: 1, index: 2 };
 
-test('a transfer goes on only where this server has asked for it, and its numbers are checked', t => {
+test('a snapshot transfer rejects an unrequested offset and invalid numbers', t => {
   const header = (offset: number, sizeBytes = 100) =>
     readTransferHeader({ position, offset, sizeBytes }, 40);
   t.is(header(0).offset, 0);
@@ -244,18 +244,18 @@ test('a transfer goes on only where this server has asked for it, and its number
   t.throws(() => read({ count: 0 }), { message: /no object/ });
 });
 
-test('a large batch comes in parts, for on a slow line it would look like silence', t => {
+test('a large journal batch is chunked if the receiver supports chunks', t => {
   const data = Buffer.alloc(2.5 * pieceMaxBytes, 'x');
   const batch = { index: 5, term: 1, wallMs: 7, firstSeq: 3, count: 2, data };
   const parts = [...writeTransferredBatch(batch, { takesParts: true })];
   t.is(parts.length, 3);
-  t.is([...writeTransferredBatch(batch, { takesParts: false })].length, 1, 'older servers take it');
+  t.is([...writeTransferredBatch(batch, { takesParts: false })].length, 1, 'older servers get one message');
   const assembly = new Assembly({ usedBytes: 0, maxBytes: wholeMaxBytes });
   const read = parts.map(part => readTransferredBatch(part as never, assembly));
   t.deepEqual(read, [undefined, undefined, batch]);
 });
 
-test('the numbers of whoever asks for a snapshot are checked', t => {
+test('a snapshot request with invalid numbers is rejected', t => {
   const numbers = { offset: 40, afterSeq: 3, throughSeq: 0 };
   const asked = { envelope: null, position, ...numbers, takesParts: true };
   t.deepEqual(readTransferRequest(asked), {

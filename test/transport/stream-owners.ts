@@ -5,9 +5,11 @@ import { writeEnvelope } from '../../src/transport/wire/gossip.ts';
 import { type Demand, unmetOf } from '../consensus/demand.ts';
 import { clusterId, directoryOf, fact, messageOf, nodeId } from '../consensus/fixtures.ts';
 
-/* Who may take over the streams of a peer: for the tests, and for planted bugs. */
+/*
+ * Scenarios for the ownership of inbound streams. Used by the unit tests and the mutation runner.
+ */
 
-/** The streams of n0, whose members are n0, n1 and n2 with the directories of their names. */
+/** Creates the inbound streams of n0 in a cluster of n0, n1 and n2. */
 export function streamsOf0() {
   const received: Message[] = [];
   const inbound = new InboundStreams(
@@ -30,7 +32,7 @@ export function streamsOf0() {
   return { inbound, handlers: inbound.handlers(), received };
 }
 
-/** A stream that a peer has opened: what it was told, and why it ended. */
+/** A fake inbound stream that records whether it ended and with which error. */
 class FakeCall extends EventEmitter {
   isEnded = false;
   problem: string | undefined;
@@ -52,12 +54,12 @@ class FakeCall extends EventEmitter {
 
 export const wireOf = (owner: string, directory = owner) => {
   const own = fact(owner, { directoryId: directoryOf(directory) });
-  // As the decoder gives it.
+  // The decoder represents an absent configuration as null.
   const envelope = messageOf({ type: 'requestVote' }, [own]).envelope;
   return { ...writeEnvelope(envelope), config: null };
 };
 
-/** A peer of n0 opens a stream, and says in its first message who it is. */
+/** Returns a helper that opens a heartbeat stream to n0 and sends a first message as `owner`. */
 function openers() {
   const { handlers, received } = streamsOf0();
   const open = (owner: string, directory = owner): FakeCall => {
@@ -71,18 +73,19 @@ function openers() {
 
 export const streamOwners: readonly Demand[] = [
   {
-    title: 'a stream of a member is taken over by that member only, not by who has its name',
+    title: 'a server with a member’s ID but another data directory cannot take over its stream',
     holds: () => {
       const { open, received } = openers();
       const first = open('n1');
       const stranger = open('n1', 'elsewhere');
       const isRefused = /n1 is connected with another data directory/.test(stranger.problem ?? '');
-      // The answer to it would go to the member, with a moment of another clock.
+      // The message must be dropped, or the member would get a reply with a time from another
+      // clock.
       return isRefused && !first.isEnded && received.length === 1;
     },
   },
   {
-    title: 'a newer stream of the same server takes the place of the older one',
+    title: 'a new stream from the same server replaces the old one',
     holds: () => {
       const { open } = openers();
       const first = open('n1');
@@ -90,7 +93,7 @@ export const streamOwners: readonly Demand[] = [
     },
   },
   {
-    title: 'a stream is of one server: nothing is kept of the others that it names',
+    title: 'a stream is rejected if its sender ID changes',
     holds: () => {
       const { open, received } = openers();
       const stream = open('stranger1');
@@ -100,7 +103,7 @@ export const streamOwners: readonly Demand[] = [
     },
   },
   {
-    title: 'the name is free when the member has gone, and the member comes back',
+    title: 'a disconnected member’s ID can be reused, and the member can still reconnect',
     holds: () => {
       const { open } = openers();
       open('n1').emit('end');
@@ -108,7 +111,7 @@ export const streamOwners: readonly Demand[] = [
     },
   },
   {
-    title: 'a vote is told to who waits for it, not to a call that was given up unanswered',
+    title: 'a vote reply goes to the pending call, not to cancelled ones',
     holds: () => {
       const { inbound, handlers } = streamsOf0();
       const answered: string[] = [];

@@ -13,7 +13,7 @@ import { at, entriesOf, moment, replica } from '../consensus/fixtures.ts';
 import { freePorts } from '../fixtures/free-ports.ts';
 import { until } from '../fixtures/until.ts';
 
-/* Over real connections: what counts is on whose memory the bytes of a message lie. */
+/* These tests use real connections, because they depend on how gRPC allocates message buffers. */
 
 const host = '127.0.0.1';
 const messageCount = 1000;
@@ -22,13 +22,13 @@ const payloadOf = (bytes: number): Buffer => Buffer.alloc(bytes, 'x');
 const appendTo = (server: Replica, entries: readonly Entry[]): void =>
   append(server, { now: moment(0), effects: [], outbox: [] }, entries);
 
-/** Memory that the newest entries keep from being used for anything else. */
+/** Returns the total size of the buffers that the log tail retains. */
 function heldBytes({ log }: Replica): number {
   const buffers = new Set(log.tail.map(entry => entry.payload.buffer));
   return [...buffers].reduce((sum, { byteLength }) => sum + byteLength, 0);
 }
 
-test('commands of clients hold no more memory at the leader than they have bytes', async t => {
+test('client commands in the leader’s log do not retain oversized network buffers', async t => {
   const server = replica({ term: 1 });
   const PutEntries: ClientToServerHandlers['PutEntries'] = call => {
     call.on('data', ({ commands, requestId }: { commands: Buffer[]; requestId: number }) => {
@@ -54,18 +54,18 @@ test('commands of clients hold no more memory at the leader than they have bytes
   t.teardown(() => client.close());
   const stream = client.putEntries();
   stream.on('error', () => undefined);
-  // One after the other, as they come from one client.
+  // Send the requests sequentially, as a single client would.
   const write = (requestId: number): void => {
     const commands = requestId % 2 === 0 ? [payloadOf(300)] : [payloadOf(40), payloadOf(900)];
     if (requestId <= messageCount) stream.write({ clusterName: 'test', requestId, commands });
   };
   stream.on('data', ({ requestId }) => write(requestId + 1));
   write(1);
-  await until('all are there', () => server.log.lastIndex === 1.5 * messageCount);
+  await until('all entries are appended', () => server.log.lastIndex === 1.5 * messageCount);
   t.true(heldBytes(server) <= 1.25 * server.log.tailBytes);
 });
 
-test('what a follower has pulled holds no more memory there than it has bytes', async t => {
+test('pulled entries in a follower’s log do not retain oversized network buffers', async t => {
   const server = replica({ term: 1 });
   const PullEntries: ServerToServerHandlers['PullEntries'] = call => {
     for (let index = 1; index <= messageCount; index += 1) {
@@ -96,6 +96,6 @@ test('what a follower has pulled holds no more memory there than it has bytes', 
     const body = readPullReply(reply, assembly);
     if (body.type === 'pullBatch') appendTo(server, body.entries);
   });
-  await until('all are there', () => server.log.lastIndex === messageCount);
+  await until('all entries are appended', () => server.log.lastIndex === messageCount);
   t.true(heldBytes(server) <= 1.25 * server.log.tailBytes);
 });

@@ -18,7 +18,7 @@ import {
 
 const term = (value: number): Term => value as Term;
 
-test('a server that misses its leader asks first, and changes nothing durable', t => {
+test('an election timeout starts a pre-vote without persisting anything', t => {
   const server = replica({ term: 3 });
   const effects = missLeader(server, 1500);
 
@@ -31,7 +31,7 @@ test('a server that misses its leader asks first, and changes nothing durable', 
   );
 });
 
-test('with the support of a majority it begins a term, its own vote on disk before any message', t => {
+test('a pre-vote quorum starts an election, and the vote is persisted before any message', t => {
   const server = replica({ term: 3 });
   missLeader(server, 1500);
 
@@ -45,7 +45,7 @@ test('with the support of a majority it begins a term, its own vote on disk befo
   t.true(kinds.indexOf('persistVote') < kinds.indexOf('send'));
 });
 
-test('a vote that was relayed by a third server counts like a direct one', t => {
+test('a relayed vote counts like a direct one', t => {
   const server = replica({ term: 3 });
   missLeader(server, 1500);
   hear(server, 1501, fact('n1', { term: 3 }), fact('n2', { term: 3, support: nodeId('n0') }));
@@ -61,7 +61,7 @@ test('a vote that was relayed by a third server counts like a direct one', t => 
   t.is(server.log.lastIndex, 1 as never, 'the new term opens with a no-op');
 });
 
-test('a server votes once per term, for whoever asks first', t => {
+test('a server votes once per term, for the first candidate', t => {
   const server = replica({ term: 3 });
   const effects = hear(server, 10, fact('n1', { term: 4, role: 'candidate', vote: nodeId('n1') }));
   t.deepEqual(ofType(effects, 'persistVote').at(-1), {
@@ -74,7 +74,7 @@ test('a server votes once per term, for whoever asks first', t => {
   t.is(server.vote, nodeId('n1'));
 });
 
-test('a repeated request of the same candidate is answered with the same vote', t => {
+test('a repeated RequestVote from the same candidate gets the same vote', t => {
   const server = replica({ term: 3 });
   const candidate = fact('n1', { term: 4, role: 'candidate', vote: nodeId('n1') });
   receive(server, 10, { type: 'requestVote' }, candidate);
@@ -86,7 +86,7 @@ test('a repeated request of the same candidate is answered with the same vote', 
   t.deepEqual(ofType(effects, 'persistVote'), [], 'nothing is written a second time');
 });
 
-test('a server does not vote for a log that lacks entries of its own', t => {
+test('a server denies its vote to a candidate with a less up-to-date log', t => {
   const server = replica({ terms: [1, 2, 2] });
   hear(server, 10, fact('n1', { term: 3, role: 'candidate', last: at(2, 2) }));
   t.is(server.vote, undefined);
@@ -94,7 +94,7 @@ test('a server does not vote for a log that lacks entries of its own', t => {
   t.is(server.vote, nodeId('n2'));
 });
 
-test('nobody supports a pre-candidate while it hears of a living leader', t => {
+test('a server denies pre-votes while it has recently heard from the leader', t => {
   const server = replica({ term: 1 });
   const leader = fact('n2', {
     term: 1,
@@ -107,10 +107,10 @@ test('nobody supports a pre-candidate while it hears of a living leader', t => {
   hear(server, 900, fact('n1', { term: 1, role: 'preCandidate' }));
   t.is(server.election.support, undefined);
   hear(server, 1100, fact('n1', { term: 1, sequence: 2, role: 'preCandidate' }));
-  t.is(server.election.support, nodeId('n1'), 'an election timeout later it does');
+  t.is(server.election.support, nodeId('n1'), 'the pre-vote is granted after an election timeout');
 });
 
-test('a round that was seen before, or somebody’s word for the leader, restarts no timer', t => {
+test('only a new leader round resets the election timer', t => {
   const server = replica({ term: 1 });
   const leader = (sequence: number, round: number) =>
     fact('n2', {
@@ -139,7 +139,7 @@ test('a round that was seen before, or somebody’s word for the leader, restart
   t.is(server.evidence.seenAt, moment(900));
 });
 
-test('evidence that travelled through others is as old as its whole way', t => {
+test('a relayed leader round is backdated by its age', t => {
   const server = replica({ term: 1 });
   const relayed = fact('n1', {
     term: 1,
@@ -153,7 +153,7 @@ test('evidence that travelled through others is as old as its whole way', t => {
   t.is(server.evidence.seenAt, moment(750));
 });
 
-test('a term that gossip brings deposes a leader', t => {
+test('a leader steps down when it learns of a higher term through gossip', t => {
   const server = replica({ terms: [1] });
   makeLeader(server, 1500);
   t.is(server.role, 'leader');
@@ -170,7 +170,7 @@ test('a term that gossip brings deposes a leader', t => {
   t.is(ofType(effects, 'deposed').length, 1);
 });
 
-test('a leader whose rounds no majority sees gives up; one relayed witness keeps it', t => {
+test('check-quorum deposes an isolated leader, but counts relayed acknowledgements', t => {
   const lonely = replica({ terms: [1] });
   makeLeader(lonely, 1000);
   for (let nowMs = 1100; nowMs <= 3200; nowMs += 100) happen(lonely, nowMs, { type: 'tick' });
@@ -211,7 +211,7 @@ test('a leader whose disk stalls starts no rounds', t => {
   );
 });
 
-test('a server that was paused reads its mail before it campaigns', t => {
+test('a server postpones its election deadline after a process pause', t => {
   const server = replica({ term: 1 });
   server.election.deadline = moment(1200);
   happen(server, 100, { type: 'tick' });
@@ -220,13 +220,13 @@ test('a server that was paused reads its mail before it campaigns', t => {
   t.true(server.election.deadline > 9000);
 });
 
-test('a server halts when a peer knows a later boot of it', t => {
+test('a server halts when a peer knows a later incarnation of it', t => {
   const server = replica({ term: 1 });
   const effects = hear(server, 1, fact('n1', { term: 1 }), fact('n0', { term: 1, incarnation: 9 }));
   t.is(ofType(effects, 'halt').length, 1);
 });
 
-test('the vote of a wiped server, with its name but another directory, is not heard', t => {
+test('a pre-vote from a wiped server with a new data directory is ignored', t => {
   const server = replica({ term: 3 });
   missLeader(server, 1500);
   const stranger = {
@@ -237,7 +237,7 @@ test('the vote of a wiped server, with its name but another directory, is not he
   t.is(server.role, 'preCandidate');
 });
 
-test('no vote and no support for a candidate with an older configuration', t => {
+test('a candidate with an older configuration gets neither a vote nor a pre-vote', t => {
   const config = { ...threeServers, id: { term: term(2), version: 5 } };
   const server = replica({ term: 3, config });
   const older = { configId: { term: term(2), version: 4 }, last: at(3, 9) };
@@ -253,7 +253,7 @@ test('no vote and no support for a candidate with an older configuration', t => 
   t.is(server.vote, nodeId('n2'));
 });
 
-test('a candidate that found no majority waits longer for the next votes, up to a bound', t => {
+test('a candidate doubles its timeout after each lost election, up to a limit', t => {
   const server = replica({ term: 3 });
   const waits: number[] = [];
   let nowMs = 3000;
@@ -281,5 +281,5 @@ test('a candidate that found no majority waits longer for the next votes, up to 
       seen: { term: term(20), round: 1 },
     }),
   );
-  t.is(server.election.lostCount, 0, 'there is a leader');
+  t.is(server.election.lostCount, 0, 'the backoff resets once a leader is known');
 });

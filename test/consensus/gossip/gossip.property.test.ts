@@ -16,7 +16,7 @@ const anyFact = fc
     incarnation: fc.integer({ min: 1, max: 3 }),
     sequence: fc.integer({ min: 1, max: 9 }),
   })
-  // One owner never stamps two different facts alike, so the content is a function of the stamp.
+  // Incarnation and sequence identify a fact, so derive the content from them.
   .map(({ owner, incarnation, sequence }) =>
     fact(owner, { term: incarnation, durable: at(1, sequence), incarnation, sequence }),
   );
@@ -28,7 +28,7 @@ function merged(...batches: Fact[][]): Record<string, Fact> {
   return Object.fromEntries(known.toSorted(([a], [b]) => a.localeCompare(b)));
 }
 
-test('gossip converges: order, grouping and repetition of what is heard do not matter', t => {
+test('merging facts is commutative, associative and idempotent', t => {
   fc.assert(
     fc.property(fc.array(anyFact), fc.array(anyFact), fc.array(anyFact), (a, b, c) => {
       t.deepEqual(merged(a, b), merged(b, a));
@@ -39,12 +39,12 @@ test('gossip converges: order, grouping and repetition of what is heard do not m
   );
 });
 
-test('what a peer was told is not told again, until its digest shows that it was lost', t => {
+test('a fact is resent to a peer only when its digest shows that the fact was lost', t => {
   const server = replica({ remembered: { knownBoots: [] } });
   hear(server, 1, fact('n2', { sequence: 5 }));
   const peer = server.peers.get('n1' as never);
-  if (peer === undefined) throw new Error('n1 is a peer');
-  // The heartbeat's answer went to n2; n1 has not heard of it yet.
+  if (peer === undefined) throw new Error('expected n1 to be a peer');
+  // The heartbeat reply went to n2, so n1 has not been sent the fact yet.
   const owners = () => newsFor(server, peer, moment(2)).map(entry => entry.fact.owner);
   t.deepEqual(owners(), ['n0', 'n2']);
   t.deepEqual(owners(), ['n0']);
@@ -54,15 +54,15 @@ test('what a peer was told is not told again, until its digest shows that it was
   t.deepEqual(owners(), ['n0']);
 });
 
-test('a relayed fact carries the time that it has spent on its way', t => {
+test('a relay adds the time it held a fact to the fact’s age', t => {
   const server = replica();
   mergeFact(server, fresh(fact('n2', { sequence: 5 }), 30), moment(100));
   const peer = server.peers.get('n1' as never);
-  if (peer === undefined) throw new Error('n1 is a peer');
+  if (peer === undefined) throw new Error('expected n1 to be a peer');
   t.is(newsFor(server, peer, moment(140)).find(entry => entry.fact.owner === 'n2')?.ageMs, 70);
 });
 
-/** Another value than the one that is there, whatever that is. */
+/** Returns a value that differs from `value`. */
 function otherThan(value: unknown): unknown {
   if (typeof value === 'number') return value + 1;
   if (typeof value === 'boolean') return !value;
@@ -71,7 +71,7 @@ function otherThan(value: unknown): unknown {
   return { ...value, [name]: otherThan(part) };
 }
 
-test('whatever a fact says: another value of it is something else to say', t => {
+test('fact comparison covers every field except the sequence and time-dependent ones', t => {
   const value = fact('n0', { term: 2 });
   const passing = ['sequence', 'seenAgeMs', 'olderLeaseMs'];
   for (const [field, said] of Object.entries(value)) {
@@ -80,7 +80,7 @@ test('whatever a fact says: another value of it is something else to say', t => 
   }
 });
 
-test('a server that has nothing new to say counts no facts', t => {
+test('a server publishes no new fact while its state is unchanged', t => {
   const server = replica({ term: 1 });
   const sequences = [10, 20, 30].map(nowMs => {
     hear(server, nowMs, fact('n1', { term: 1, sequence: nowMs }));
@@ -89,7 +89,7 @@ test('a server that has nothing new to say counts no facts', t => {
   t.deepEqual(sequences, [1, 1, 1]);
 });
 
-test('support that is given again is said again, for whoever hears of it through others', t => {
+test('granting a pre-vote again publishes a new fact, so that relays forward it', t => {
   const server = replica({ term: 1 });
   const ask = (nowMs: number): Fact | undefined => {
     hear(server, nowMs, fact('n1', { term: 1, sequence: nowMs, role: 'preCandidate' }));

@@ -20,7 +20,9 @@ import {
 
 let sequence = 1000;
 
-/** The server holds everything of n0 and knows its configuration; or what is said otherwise. */
+/**
+ * Makes `id` acknowledge n0's round, log and configuration. `fields` overrides parts of its fact.
+ */
 function follow(server: Replica, nowMs: number, id: string, fields: Partial<Fact> = {}): Effect[] {
   const { term, log, leadership, config } = server;
   sequence += 1;
@@ -31,7 +33,7 @@ function follow(server: Replica, nowMs: number, id: string, fields: Partial<Fact
   return hear(server, nowMs, fact(id, { ...current, ...fields } as never));
 }
 
-/** n0 leads and has committed an entry of its term, and the others follow. */
+/** Returns n0 as a leader that has committed an entry of its term with both followers. */
 function settledLeader(): Replica {
   const server = replica();
   makeLeader(server, 1000);
@@ -66,7 +68,7 @@ test('a leader writes its term into the configuration before it changes anything
   t.deepEqual(server.config?.id, { term: server.term, version: 1 });
 });
 
-test('a change is accepted when a majority has it, and not before', t => {
+test('a membership change is accepted only once a majority has it', t => {
   const server = settledLeader();
   t.is(outcomeOf(change(server, 1100, put('n3'))), undefined);
   t.deepEqual(
@@ -76,29 +78,29 @@ test('a change is accepted when a majority has it, and not before', t => {
   t.deepEqual(outcomeOf(follow(server, 1110, 'n1')), { type: 'membersAccepted' });
 });
 
-test('a newcomer is awaited, pulls, and votes once it has caught up', t => {
+test('an added server becomes a learner, then a voter once it has caught up', t => {
   const server = settledLeader();
   change(server, 1100, put('n3'));
   follow(server, 1110, 'n1');
   follow(server, 1115, 'n3', { ...freshFact('n3'), configId: threeServers.id });
-  t.is(server.config?.members.at(-1)?.directoryId, undefined, 'it has not heard of this one yet');
+  t.is(server.config?.members.at(-1)?.directoryId, undefined, 'n3 has an older configuration');
   follow(server, 1120, 'n3', freshFact('n3'));
   t.is(server.config?.members.at(-1)?.directoryId, directoryOf('n3'));
   t.deepEqual(votersOf(server), ['n0', 'n1', 'n2']);
   follow(server, 1130, 'n1');
   follow(server, 1140, 'n3', { durable: at(0, 0) });
-  t.deepEqual(votersOf(server), ['n0', 'n1', 'n2'], 'it holds nothing yet');
+  t.deepEqual(votersOf(server), ['n0', 'n1', 'n2'], 'n3 has no entries yet');
   follow(server, 1150, 'n3');
   t.deepEqual(votersOf(server), ['n0', 'n1', 'n2', 'n3']);
 });
 
-test('a newcomer that does not know the commands in use is awaited until it does', t => {
+test('an added server cannot join until it supports the cluster’s feature level', t => {
   const server = settledLeader();
   applyAll(server, 1050, 2);
   change(server, 1100, put('n3'));
   follow(server, 1110, 'n1', { commandLevel: 2 });
   follow(server, 1120, 'n3', freshFact('n3'));
-  t.is(server.config?.members.at(-1)?.directoryId, undefined, 'it could not read the log');
+  t.is(server.config?.members.at(-1)?.directoryId, undefined, 'n3 could not read the log');
   follow(server, 1125, 'n3', { ...freshFact('n3'), commandLevel: 2 });
   t.is(server.config?.members.at(-1)?.directoryId, directoryOf('n3'));
   follow(server, 1130, 'n1', { commandLevel: 2 });
@@ -108,19 +110,19 @@ test('a newcomer that does not know the commands in use is awaited until it does
   t.deepEqual(votersOf(server), ['n0', 'n1', 'n2', 'n3']);
 });
 
-test('the next step waits until a majority has the one before', t => {
+test('each configuration change waits until a majority has the previous one', t => {
   const server = settledLeader();
   change(server, 1100, remove('n1'), remove('n2'));
   t.deepEqual(votersOf(server), ['n0', 'n1', 'n2']);
   follow(server, 1110, 'n2');
   t.deepEqual(votersOf(server), ['n0', 'n2'], 'one at a time');
   follow(server, 1120, 'n2', { configId: { term: server.term, version: 2 } });
-  t.deepEqual(votersOf(server), ['n0', 'n2'], 'n2 does not know it yet');
+  t.deepEqual(votersOf(server), ['n0', 'n2'], 'n2 lacks the new configuration');
   follow(server, 1130, 'n2');
   t.deepEqual(votersOf(server), ['n0']);
 });
 
-test('no change before an entry of the own term is committed', t => {
+test('a membership change waits until an entry of the leader’s term commits', t => {
   const server = replica();
   makeLeader(server, 1000);
   change(server, 1100, put('n3'));
@@ -130,13 +132,13 @@ test('no change before an entry of the own term is committed', t => {
   t.is(
     server.config?.members.length,
     3,
-    'now it is committed; the change comes with the next turn',
+    'the no-op has committed, and the change follows in the next step',
   );
   follow(server, 1130, 'n1');
   t.is(server.config?.members.length, 4);
 });
 
-test('whoever would lose the majority is refused, with the reason', t => {
+test('a membership change that would lose the majority is refused with a reason', t => {
   const server = settledLeader();
   // n2 is silent from now on.
   follow(server, 2500, 'n1');
@@ -147,12 +149,12 @@ test('whoever would lose the majority is refused, with the reason', t => {
     /of n0, n2, only n0 can be reached/,
   );
   t.is(outcomeOf(change(server, 2502, remove('n0'), remove('n1'), remove('n2')))?.type, 'refused');
-  t.is(outcomeOf(change(server, 2503, put('n9', 'n1:1')))?.type, 'refused', 'that is n1');
-  t.is(outcomeOf(change(server, 2504, remove('n9')))?.type, 'membersAccepted', 'there is none');
+  t.is(outcomeOf(change(server, 2503, put('n9', 'n1:1')))?.type, 'refused', 'n1 has the address');
+  t.is(outcomeOf(change(server, 2504, remove('n9')))?.type, 'membersAccepted', 'n9 is not a member');
   t.deepEqual(votersOf(server), ['n0', 'n1', 'n2']);
 });
 
-test('a leader that shall go hands over first, and removes nobody for it', t => {
+test('a leader that is being removed transfers leadership before the voters change', t => {
   const server = settledLeader();
   change(server, 1100, remove('n0'));
   follow(server, 1110, 'n1');
@@ -164,7 +166,7 @@ test('a leader that shall go hands over first, and removes nobody for it', t => 
   t.deepEqual(votersOf(server), ['n0', 'n1', 'n2']);
 });
 
-test('a lease does not survive a change of the members', t => {
+test('a membership change invalidates the lease until the next confirmed round', t => {
   const server = settledLeader();
   t.true(leaseRemainingMs(server, moment(1020)) > 0);
   change(server, 1100, put('n3'));
@@ -173,22 +175,22 @@ test('a lease does not survive a change of the members', t => {
   t.true(leaseRemainingMs(server, moment(1110)) > 0, 'a round of the new configuration was seen');
 });
 
-test('a replaced directory counts no more, and does not come back by itself', t => {
+test('a replaced data directory loses its vote and cannot rejoin on its own', t => {
   const server = settledLeader();
   const directoryId = directoryOf('n2');
   change(server, 1100, { type: 'replace', id: nodeId('n2'), directoryId });
   t.deepEqual(votersOf(server), ['n0', 'n1']);
   follow(server, 1110, 'n1');
   follow(server, 1120, 'n2');
-  t.is(server.facts.get(nodeId('n2')), undefined, 'what the old one says is not heard');
+  t.is(server.facts.get(nodeId('n2')), undefined, 'facts from the old directory are ignored');
   follow(server, 1130, 'n2', { ...freshFact('n2'), directoryId: 'another' as never });
   t.is(server.config?.members.at(-1)?.directoryId, 'another' as never);
   const own = { type: 'replace', id: nodeId('n0'), directoryId: directoryOf('n0') } as const;
   follow(server, 1140, 'n1');
-  t.is(outcomeOf(change(server, 1150, own))?.type, 'refused', 'a leader’s disk is not lost');
+  t.is(outcomeOf(change(server, 1150, own))?.type, 'refused', 'the leader cannot be replaced');
 });
 
-test('a deposed leader does not know what became of a change', t => {
+test('a deposed leader reports an unknown outcome for a pending membership change', t => {
   const server = settledLeader();
   change(server, 1100, put('n3'));
   const effects = hear(server, 1110, fact('n1', { term: server.term + 1, sequence: 5000 }));

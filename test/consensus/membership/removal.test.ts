@@ -21,7 +21,7 @@ import {
   withoutUs,
 } from '../fixtures.ts';
 
-/** As `withoutUs`, but n0 was replaced: another data directory has its name. */
+/** A configuration in which n0 has been replaced by a server with another data directory. */
 const withAnother: Config = {
   ...threeServers,
   id: withoutUs.id,
@@ -30,7 +30,7 @@ const withAnother: Config = {
   ),
 };
 
-/** It has the configuration and an entry of its term on its disk, or what is said otherwise. */
+/** Creates a fact that acknowledges the configuration without n0 and an entry of its term. */
 function knows(id: string, fields: Omit<Partial<Fact>, 'term'> & { term?: number } = {}): Fact {
   const current = { term: 3, durable: at(3, 4), configId: withoutUs.id };
   return news(id, { ...current, ...fields });
@@ -38,7 +38,7 @@ function knows(id: string, fields: Omit<Partial<Fact>, 'term'> & { term?: number
 
 const isGone = (effects: readonly Effect[]): boolean => ofType(effects, 'removed').length > 0;
 
-test('a server that is not named any more goes when a majority does without it, and says so', t => {
+test('a removed server stops once a majority has the new configuration and its entries', t => {
   const server = replica({ terms: [1, 1, 2] });
   const effects = learn(server, 10, withoutUs);
   t.is(ofType(effects, 'persistConfig')[0]?.config, withoutUs);
@@ -48,21 +48,21 @@ test('a server that is not named any more goes when a majority does without it, 
   t.deepEqual(
     sent(first).flatMap(({ type, to }) => (type === 'heartbeat' ? [to] : [])),
     ['n1', 'n2'],
-    'it goes on asking',
+    'n0 keeps sending heartbeats',
   );
 
   hear(server, 30, knows('n1'));
-  t.false(isGone(beat(server, 40)), 'one of two is no majority');
+  t.false(isGone(beat(server, 40)), 'one of two voters is not a majority');
   for (const [what, missing] of [
     ['another configuration', knows('n2', { configId: threeServers.id })],
     ['moved on to a later term', knows('n2', { term: 4 })],
-    ['may lack what was committed', knows('n2', { durable: at(2, 3) })],
-    ['another disk', knows('n2', { directoryId: directoryOf('other') })],
+    ['may lack committed entries', knows('n2', { durable: at(2, 3) })],
+    ['another data directory', knows('n2', { directoryId: directoryOf('other') })],
   ] as const) {
     hear(server, 50, missing);
     const effect = beat(server, 60);
     t.false(isGone(effect), what);
-    t.false(told(effect).includes('notNamed'), 'it was said already');
+    t.false(told(effect).includes('notNamed'), 'the event is emitted only once');
   }
   hear(server, 70, knows('n2'));
   const last = beat(server, 80);
@@ -71,7 +71,7 @@ test('a server that is not named any more goes when a majority does without it, 
   t.false(isGone(beat(server, 90)), 'once');
 });
 
-test('it is needed as long as nobody else has what it holds of that term', t => {
+test('a removed server keeps running until a majority has its last entry', t => {
   const server = replica({ terms: [1, 3, 3, 3, 3] });
   learn(server, 10, withoutUs);
   hear(server, 20, knows('n1'));
@@ -82,7 +82,7 @@ test('it is needed as long as nobody else has what it holds of that term', t => 
   t.true(isGone(beat(server, 50)));
 });
 
-test('when the change comes to nothing, it is a member like before', t => {
+test('a server is a voter again when a newer configuration undoes its removal', t => {
   const server = replica({ terms: [1] });
   learn(server, 10, withoutUs);
   beat(server, 20);
@@ -96,7 +96,7 @@ test('when the change comes to nothing, it is a member like before', t => {
   t.false(told(beat(server, 50)).includes('namedAgain'), 'once');
 });
 
-test('after a restart it waits as before; it neither votes nor campaigns', t => {
+test('a server restarted during its removal keeps waiting, and neither votes nor campaigns', t => {
   const server = replica({ terms: [1], term: 3, config: withoutUs });
   t.is(server.role, 'follower');
   t.deepEqual([...server.peers.keys()], ['n1', 'n2']);
@@ -109,21 +109,21 @@ test('after a restart it waits as before; it neither votes nor campaigns', t => 
   t.is(server.vote, undefined);
 });
 
-/** n0 as it is started again after it has left. */
+/** Returns n0 restarted after its removal completed. */
 const leftUnder = (config: Config): Replica =>
   replica({ terms: [1, 1], term: 3, config, remembered: { isDeparted: true } });
 
-/** The cluster goes on under this one: whatever it says of n0. */
+/** Returns a later configuration with n1, n2 and the given entry for n0. */
 const nextWith = (...own: Config['members']): Config => ({
   ...withoutUs,
   id: { term: 4 as Term, version: 11 },
   members: [...withoutUs.members, ...own],
 });
 const named = threeServers.members[0];
-if (named === undefined) throw new Error('n0 is one of them');
+if (named === undefined) throw new Error('expected n0 to be a member');
 const awaited = { ...named, directoryId: undefined, isVoter: false };
 
-test('that it has left is durable before it goes, and said at once at the next start', t => {
+test('a removal is persisted before the server stops, and reported at the next start', t => {
   const server = replica({ terms: [1] });
   learn(server, 10, withoutUs);
   hear(server, 20, knows('n1'), knows('n2'));
@@ -132,20 +132,20 @@ test('that it has left is durable before it goes, and said at once at the next s
 
   const again = leftUnder(withoutUs);
   t.is(again.role, 'fresh');
-  t.deepEqual([...again.peers.keys()], ['n1', 'n2'], 'it knocks where it was known last');
+  t.deepEqual([...again.peers.keys()], ['n1', 'n2'], 'n0 contacts the last known members');
   t.deepEqual(told(beat(again, 10)), ['leftBefore']);
   t.deepEqual(told(beat(again, 20)), [], 'once');
   t.false(isVoter(again));
 });
 
-test('a server that has left comes back with its data when it is added again', t => {
+test('a removed server rejoins with its log when it is added again', t => {
   const server = leftUnder(withoutUs);
   learn(server, 10, nextWith(awaited));
   t.is(server.role, 'fresh');
   t.deepEqual(
     server.newcomer.awaitedIn,
     nextWith().id,
-    'it says in which configuration it is awaited',
+    'n0 reports the configuration that added it',
   );
   const back = { ...nextWith(named), id: { term: 4 as Term, version: 12 } };
   const effects = learn(server, 20, back);
@@ -157,7 +157,7 @@ test('a server that has left comes back with its data when it is added again', t
   t.true(kinds.indexOf('remember') < kinds.indexOf('persistConfig'));
 });
 
-test('it comes back by no old configuration, and founds no other cluster', t => {
+test('a removed server neither adopts an old configuration nor bootstraps a new cluster', t => {
   const server = leftUnder(withoutUs);
   learn(server, 10, { ...threeServers, id: { term: 3 as Term, version: 8 } });
   t.is(server.role, 'fresh');
@@ -169,18 +169,18 @@ test('it comes back by no old configuration, and founds no other cluster', t => 
   t.is(server.config, undefined);
 });
 
-test('also a directory that was given up comes back, if no other one has come in its place', t => {
+test('a replaced data directory rejoins only when a configuration lists it again', t => {
   const config = { ...nextWith(awaited), id: withoutUs.id };
   const server = leftUnder(config);
   beat(server, 10);
-  t.is(server.facts.get(nodeId('n0'))?.fact.configId, config.id, 'it knows that it is awaited');
+  t.is(server.facts.get(nodeId('n0'))?.fact.configId, config.id, 'n0 reports that it is joining');
   learn(server, 20, nextWith({ ...awaited, directoryId: directoryOf('another') }));
   t.is(server.role, 'fresh');
   learn(server, 30, { ...nextWith(named), id: { term: 4 as Term, version: 12 } });
   t.is(server.role, 'follower');
 });
 
-test('another directory under its name votes in its place, and is no evidence of itself', t => {
+test('a replaced server does not count itself toward the quorum that confirms its removal', t => {
   const server = replica({ terms: [1] });
   learn(server, 10, withAnother);
   t.false(isVoter(server));
@@ -189,12 +189,12 @@ test('another directory under its name votes in its place, and is no evidence of
   );
   t.true(event?.isReplaced);
   hear(server, 30, knows('n1'));
-  t.false(isGone(beat(server, 40)), 'one of three, whatever it says of itself');
+  t.false(isGone(beat(server, 40)), 'only one of three voters has confirmed');
   hear(server, 50, knows('n2'));
   t.true(isGone(beat(server, 60)));
 });
 
-test('an outsider is told everything at once: it may reach one server only', t => {
+test('a non-member is sent all facts and the configuration in every reply', t => {
   const server = replica({ config: withoutUs });
   const other = replica();
   hear(other, 10, knows('n1', { configId: threeServers.id }));
@@ -206,7 +206,7 @@ test('an outsider is told everything at once: it may reach one server only', t =
     [nodeId('n0'), nodeId('n1')],
   );
   t.is(reply?.config, other.config);
-  // What one server passes on is enough.
+  // Facts relayed by a single server are enough to complete the removal.
   learn(server, 10, withoutUs);
   hear(server, 20, knows('n1'), knows('n2'));
   t.true(isGone(beat(server, 30)));

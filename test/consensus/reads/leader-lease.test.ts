@@ -29,7 +29,7 @@ import {
 const leaseMs = (timings.leaseMs * 0.99) / 1.01;
 const term = (value: number): Term => value as Term;
 
-/** n1 has seen the round of n0 and holds its log. */
+/** Makes n1 acknowledge n0's current round and entire log. */
 const follow = (server: Replica, nowMs: number, sequence: number): void => {
   const { term, log, leadership } = server;
   hear(
@@ -45,7 +45,7 @@ const follow = (server: Replica, nowMs: number, sequence: number): void => {
   );
 };
 
-/** n0 leads, and n1 holds everything and answers. */
+/** Returns n0 as a leader with n1 reachable and caught up. */
 function leaderWithTransferee(): Replica {
   const server = replica();
   makeLeader(server, 1000);
@@ -62,7 +62,7 @@ function leaderWithTransferee(): Replica {
 test('a lease counts from the start of the round, not from its confirmation', t => {
   const server = replica();
   makeLeader(server, 1000);
-  t.is(leaseRemainingMs(server, moment(1000)), 0, 'nobody has seen a round');
+  t.is(leaseRemainingMs(server, moment(1000)), 0, 'no round is confirmed yet');
   follow(server, 1300, 200);
   t.is(server.commit.term, server.term);
   const startedAt = server.leadership?.confirmedAt ?? 0;
@@ -71,7 +71,7 @@ test('a lease counts from the start of the round, not from its confirmation', t 
   t.is(leaseRemainingMs(server, moment(startedAt + timings.leaseMs)), 0);
 });
 
-test('a clock that jumped ends the lease until the next round is seen', t => {
+test('a clock jump invalidates the lease until the next round is confirmed', t => {
   const server = replica();
   makeLeader(server, 1000);
   follow(server, 1010, 200);
@@ -84,7 +84,7 @@ test('a clock that jumped ends the lease until the next round is seen', t => {
   t.true(leaseRemainingMs(server, moment(1040)) > 0);
 });
 
-test('after a jump of the clock, nothing that was asked before it counts as fresh', t => {
+test('replies to heartbeats sent before a clock jump give no staleness bound', t => {
   const server = replica();
   const answer = { type: 'heartbeatReply', staleMs: 5, upTo: at(0, 0) } as const;
   learnHorizon(server, { ...answer, probeMs: 1000 });
@@ -97,7 +97,7 @@ test('after a jump of the clock, nothing that was asked before it counts as fres
   t.not(horizonOf(server), undefined);
 });
 
-test('a leader whose clock jumped promises freshness from its next round on', t => {
+test('after a clock jump, a leader has no staleness bound until its next confirmed round', t => {
   const server = replica();
   makeLeader(server, 1000);
   follow(server, 1010, 200);
@@ -110,7 +110,7 @@ test('a leader whose clock jumped promises freshness from its next round on', t 
   t.is(horizonOf(server)?.asOf, moment(1030));
 });
 
-test('a new leader commits nothing before the older lease is over, and then by itself', t => {
+test('a new leader defers commits until the old lease expires, then commits on a timer', t => {
   const server = replica({ term: 1 });
   server.leases.seenAt = moment(0);
   missLeader(server, 2000);
@@ -129,7 +129,7 @@ test('a new leader commits nothing before the older lease is over, and then by i
   t.is(Number(server.commit.index), 1);
 });
 
-test('a restarted voter owes a whole lease, unless its disk never knew a term', t => {
+test('a restarted voter assumes a full lease, unless it is still in term 0', t => {
   const candidate = fact('n1', { term: 2, role: 'candidate', last: at(9, 9) });
   const restarted = replica({ term: 1 });
   hear(restarted, 100, candidate);
@@ -140,7 +140,7 @@ test('a restarted voter owes a whole lease, unless its disk never knew a term', 
   t.is(fresh.facts.get(nodeId('n0'))?.fact.olderLeaseMs, 0);
 });
 
-/** n0 follows n1, whose rounds give it a lease of another length than n0's own file says. */
+/** Returns n0 after it has seen a round from a leader with the given lease duration. */
 function followerOf(leaseMs: number, options: Parameters<typeof replica>[0] = {}): Replica {
   const server = replica({ term: 1, remembered: { leaseOwedMs: 0 }, ...options });
   const seen = { term: term(1), round: 1 };
@@ -149,7 +149,7 @@ function followerOf(leaseMs: number, options: Parameters<typeof replica>[0] = {}
   return server;
 }
 
-test("a voter owes the leader's lease, whatever its own settings say", t => {
+test('a voter reports the leader’s lease duration, whether longer or shorter than its own', t => {
   for (const leaseMs of [5000, 10]) {
     const server = followerOf(leaseMs);
     hear(server, 200, fact('n2', { term: 2, role: 'candidate', last: at(9, 9) }));
@@ -158,7 +158,7 @@ test("a voter owes the leader's lease, whatever its own settings say", t => {
   }
 });
 
-test('the length of a lease travels with its round, over servers that do not lead', t => {
+test('followers relay the lease duration together with the round', t => {
   const server = replica({ term: 1, remembered: { leaseOwedMs: 0 } });
   const seen = { term: term(1), round: 1 };
   hear(server, 100, fact('n2', { term: 1, leader: nodeId('n1'), seen, seenLeaseMs: 5000 }));
@@ -167,7 +167,7 @@ test('the length of a lease travels with its round, over servers that do not lea
   t.is(server.facts.get(nodeId('n0'))?.fact.olderLeaseMs, 4900);
 });
 
-test('a longer lease is durable before anybody hears that its round was seen', t => {
+test('a longer lease duration is persisted before its round is acknowledged', t => {
   const server = replica({ term: 1, remembered: { leaseOwedMs: 900 } });
   const seen = { term: term(1), round: 1 };
   const leader = { term: 1, leader: nodeId('n1'), seen, seenLeaseMs: 5000 };
@@ -176,10 +176,10 @@ test('a longer lease is durable before anybody hears that its round was seen', t
   const kinds = effects.map(({ type }) => type);
   t.true(kinds.indexOf('remember') < kinds.indexOf('send'));
   const again = { ...leader, seen: { ...seen, round: 2 }, sequence: 2 };
-  t.deepEqual(ofType(hear(server, 110, fact('n1', again)), 'remember'), [], 'once is enough');
+  t.deepEqual(ofType(hear(server, 110, fact('n1', again)), 'remember'), [], 'persisted only once');
 });
 
-test('a restarted voter owes the longest lease that it has heard of, until that is over', t => {
+test('a restarted voter honours the longest persisted lease until it expires', t => {
   const server = followerOf(900, { remembered: { leaseOwedMs: 5000 } });
   hear(server, 200, fact('n2', { term: 2, role: 'candidate', last: at(9, 9) }));
   t.is(server.facts.get(nodeId('n0'))?.fact.olderLeaseMs, 4800);
@@ -194,13 +194,13 @@ test('a restarted voter owes the longest lease that it has heard of, until that 
   t.deepEqual(beat(5000), [{ type: 'remember', what: { leaseOwedMs: 900 } }]);
 });
 
-test('a leader remembers its own lease before its first round', t => {
+test('a leader persists its own lease duration with its first round', t => {
   const server = replica({ term: 1, remembered: { leaseOwedMs: 0 } });
   makeLeader(server, 1000);
   t.is(server.leases.owedMs, timings.leaseMs);
 });
 
-test('settings of another server that are not ours are told once', t => {
+test('a peer with different timing settings is reported once', t => {
   const server = replica({ term: 1 });
   const timing = { ...timings, leaseMs: 5000 };
   const told = (sequence: number): unknown[] =>
@@ -211,7 +211,7 @@ test('settings of another server that are not ours are told once', t => {
   t.is(told(3).length, 0);
 });
 
-test('nobody is chosen as transferee who has lost a part of its log', t => {
+test('leadership is not transferred to a server that is recovering from log loss', t => {
   const server = leaderWithTransferee();
   const { term } = server;
   for (const id of ['n1', 'n2']) {
@@ -224,7 +224,7 @@ test('nobody is chosen as transferee who has lost a part of its log', t => {
   });
 });
 
-test('a transfer: no writes, all on the transferee, the lease ended, the transferee called', t => {
+test('a leadership transfer releases the lease, refuses writes and ends when the target campaigns', t => {
   const server = leaderWithTransferee();
   const effects = happen(server, 1012, { type: 'transferLeadership', id: 7, to: nodeId('n1') });
   t.is(leaseRemainingMs(server, moment(1012)), 0);
@@ -248,10 +248,10 @@ test('a transfer: no writes, all on the transferee, the lease ended, the transfe
   t.is(server.role, 'follower');
 });
 
-test('a transferee that does not come: the leader goes on, but never again on a lease', t => {
+test('after a transfer times out, the leader continues without a lease', t => {
   const server = leaderWithTransferee();
   happen(server, 1012, { type: 'transferLeadership', id: 7, to: nodeId('n1') });
-  // Its voters still hear of it.
+  // Keep a quorum acknowledging the leader's rounds.
   server.heartbeatDeadline = moment(1500);
   happen(server, 1500, { type: 'tick' });
   follow(server, 1510, 250);
@@ -264,7 +264,7 @@ test('a transferee that does not come: the leader goes on, but never again on a 
   t.is(leaseRemainingMs(server, moment(2020)), 0);
 });
 
-test('the transferee campaigns at once, and its voters owe nothing', t => {
+test('a transfer target campaigns immediately, and its voters report no old lease', t => {
   const transferee = replica({ term: 1 });
   hear(
     transferee,
@@ -279,7 +279,7 @@ test('the transferee campaigns at once, and its voters owe nothing', t => {
   t.is(voter.facts.get(nodeId('n0'))?.fact.olderLeaseMs, 0);
 });
 
-test('a horizon counts from the question, with the age of the answer on top', t => {
+test('staleness is measured from when the heartbeat was sent, plus the age in the reply', t => {
   const server = replica({ terms: [1] });
   const leader = fact('n1', { term: 1, role: 'leader', leader: nodeId('n1'), sequence: 2 });
   hear(server, 900, leader);
@@ -290,7 +290,7 @@ test('a horizon counts from the question, with the age of the answer on top', t 
     leader,
   );
   const horizon = horizonOf(server);
-  if (horizon === undefined) return t.fail('nothing was learnt');
+  if (horizon === undefined) return t.fail('expected a horizon');
   t.is(horizon.asOf, moment(800 - (100 * 1.01) / 0.99));
   t.is(staleMsOf(server, horizon, moment(1000)), ((1000 - horizon.asOf) * 1.01) / 0.99);
   receive(
@@ -299,5 +299,5 @@ test('a horizon counts from the question, with the age of the answer on top', t 
     { type: 'heartbeatReply', probeMs: 700, staleMs: 500, upTo: at(1, 1) },
     { ...leader, sequence: 3 },
   );
-  t.is(horizonOf(server), horizon, 'an older one is no news');
+  t.is(horizonOf(server), horizon, 'an older horizon is ignored');
 });

@@ -26,12 +26,12 @@ const ownFact = (server: Replica): Fact | undefined => server.facts.get(nodeId('
 const remembered = (effects: readonly Effect[]): unknown[] =>
   ofType(effects, 'remember').map(({ what }) => what);
 
-/** n0 comes up with two entries of what was more. */
+/** Returns n0 restarted after losing all but two log entries. */
 const damaged = (): Replica => replica({ terms: [1, 1], remembered: { isRecovering: true } });
 
 let sequence = 500;
 
-/** n1 leads term 1, and answers a question of n0. */
+/** Delivers a heartbeat reply to n0, by default from n1, the leader of term 1. */
 function answer(
   server: Replica,
   commit: Position,
@@ -49,7 +49,7 @@ function answer(
   );
 }
 
-/** n0 pulls from n1, as far as n1 holds the log. */
+/** Delivers entries with the given terms from n1 and persists them. */
 function pull(server: Replica, terms: readonly number[]): Effect[] {
   const { pullId = 0 } = server.pulling.stream ?? {};
   const prev = at(1, server.log.lastIndex);
@@ -69,7 +69,7 @@ function pull(server: Replica, terms: readonly number[]): Effect[] {
   return persistAll(server, 80);
 }
 
-test('a server that lost a part of its log neither votes nor supports nor campaigns', t => {
+test('a server recovering from log loss does not vote, pre-vote or campaign', t => {
   const server = damaged();
   const candidate = { term: 2, role: 'candidate', last: at(9, 9) } as const;
   hear(server, 10, fact('n1', candidate));
@@ -88,7 +88,7 @@ test('a server that lost a part of its log neither votes nor supports nor campai
   t.is(server.role, 'follower');
 });
 
-test('it says that nothing of its log is durable', t => {
+test('a recovering server reports no durable position', t => {
   const server = damaged();
   hear(server, 10, fact('n1', { term: 1 }));
   t.deepEqual(ownFact(server)?.durable, noPosition);
@@ -96,11 +96,11 @@ test('it says that nothing of its log is durable', t => {
   t.true(ownFact(server)?.isRecovering);
 });
 
-test('it counts again when it holds on its disk what the leader had committed at its answer', t => {
+test('a recovering server acknowledges entries again once it reaches the leader’s commit position', t => {
   const server = damaged();
   answer(server, at(1, 4));
   t.deepEqual(server.recovery.target, at(1, 4));
-  t.deepEqual(remembered(pull(server, [1])), [], 'three of four');
+  t.deepEqual(remembered(pull(server, [1])), [], 'only three of four entries are durable');
   receive(server, 90, { type: 'updatePositionReply' }, fact('n1', { term: 1 }));
   const effects = pull(server, [1]);
   t.deepEqual(remembered(effects), [{ isRecovering: false }]);
@@ -109,19 +109,19 @@ test('it counts again when it holds on its disk what the leader had committed at
     ['logRecovered'],
   );
   const kinds = effects.map(({ type }) => type);
-  t.true(kinds.indexOf('remember') < kinds.indexOf('send'), 'durable before anybody counts it');
+  t.true(kinds.indexOf('remember') < kinds.indexOf('send'), 'persisted before any message');
   t.deepEqual(ownFact(server)?.durable, at(1, 4));
 });
 
-test('a log that ends before what was known to be committed has lost a part', t => {
+test('a server starts in recovery if its log ends before the saved commit position', t => {
   const short = replica({ terms: [1, 1], remembered: { committed: at(1, 3) } });
   t.true(short.recovery.isRecovering);
   const whole = replica({ terms: [1, 1, 1], remembered: { committed: at(1, 2) } });
   t.false(whole.recovery.isRecovering);
-  t.deepEqual(whole.commit, at(1, 2), 'and what was committed is so still');
+  t.deepEqual(whole.commit, at(1, 2), 'the commit position is restored');
 });
 
-test('what is committed is written down now and then', t => {
+test('the commit position is saved periodically when it has advanced', t => {
   const server = replica({ terms: [1, 1, 1] });
   hear(server, 10, fact('n1', { term: 1, commit: at(1, 2) }));
   const beat = (nowMs: number): unknown[] => {
@@ -132,14 +132,14 @@ test('what is committed is written down now and then', t => {
   t.deepEqual(beat(100), []);
   const laterMs = 10 * timings.electionTimeoutMs;
   t.deepEqual(beat(laterMs), [{ committed: at(1, 2) }]);
-  t.deepEqual(beat(2 * laterMs), [], 'it has not moved');
+  t.deepEqual(beat(2 * laterMs), [], 'the commit position is unchanged');
 });
 
-/** n1 knows of n0 what it said in an earlier boot. */
+/** Creates a fact that n0 published in an earlier boot. */
 const earlier = (fields: Partial<Fact>): Fact =>
   fact('n0', { incarnation: 0, sequence: 9, ...fields, term: 1 });
 
-test('a server that others know to have held more has lost a part of its log', t => {
+test('a server enters recovery when a peer knows that its log was longer', t => {
   const server = replica({ terms: [1, 1] });
   const effects = hear(server, 10, fact('n1', { term: 1 }), earlier({ durable: at(1, 3) }));
   t.deepEqual(remembered(effects), [{ isRecovering: true }]);
@@ -147,15 +147,15 @@ test('a server that others know to have held more has lost a part of its log', t
   t.true(server.recovery.isRecovering);
 });
 
-test('what it has removed itself is not lost', t => {
+test('a server does not mistake its own truncation for log loss', t => {
   const server = replica({ terms: [1, 1], remembered: { removedFrom: at(1, 3) } });
   hear(server, 10, fact('n1', { term: 1 }), earlier({ durable: at(1, 4) }));
   t.false(server.recovery.isRecovering);
   hear(server, 20, fact('n1', { term: 2, sequence: 2 }), earlier({ durable: at(2, 3) }));
-  t.true(server.recovery.isRecovering, 'but what was written after that is');
+  t.true(server.recovery.isRecovering, 'entries written after the truncation count as lost');
 });
 
-test('a second removal, of older entries, does not turn the first one into a loss', t => {
+test('the truncation record still covers an earlier truncation after older entries are removed', t => {
   const removing = (removedFrom: ReturnType<typeof at>) => {
     const server = replica({ terms: [1, 2, 2], remembered: { removedFrom } });
     noteRemoval(server, { now: server.bootedAt, effects: [], outbox: [] }, at(2, 3).index);
@@ -163,16 +163,16 @@ test('a second removal, of older entries, does not turn the first one into a los
   };
   t.deepEqual(removing(at(3, 2)), at(3, 2));
   t.deepEqual(removing(at(3, 4)), at(3, 3));
-  t.deepEqual(removing(at(1, 2)), at(2, 3), 'what was written since is not excused by it');
+  t.deepEqual(removing(at(1, 2)), at(2, 3), 'the record must not cover later writes');
 });
 
-test('nor does a removal of newer entries that leaves only older ones', t => {
+test('truncation records are merged when the remaining log is older than the first truncation', t => {
   const server = replica({ terms: [1, 2, 2, 4], remembered: { removedFrom: at(3, 2) } });
   noteRemoval(server, { now: server.bootedAt, effects: [], outbox: [] }, at(4, 4).index);
   t.deepEqual(server.recovery.removedFrom, at(4, 2));
 });
 
-test('a removal is remembered before it happens', t => {
+test('a truncation is recorded on disk before it happens', t => {
   const server = replica({ terms: [1, 2, 2] });
   hear(server, 10, fact('n1', { term: 3, role: 'leader', leader: nodeId('n1') }));
   server.pulling.stream = undefined;
@@ -203,7 +203,7 @@ test('a removal is remembered before it happens', t => {
   t.true(kinds.indexOf('remember') < kinds.indexOf('truncate'));
 });
 
-test('a directory that is an older copy stops the server before it answers a candidate', t => {
+test('a server with a rolled-back data directory halts before it votes', t => {
   const candidate = fact('n1', { term: 2, role: 'candidate', last: at(9, 9) });
   for (const newer of [
     { incarnation: 2, sequence: 1 },
@@ -217,7 +217,7 @@ test('a directory that is an older copy stops the server before it answers a can
   t.deepEqual(ofType(hear(replica({ term: 1 }), 20, candidate, another), 'halt'), []);
 });
 
-test('whoever speaks to a server tells it what it knows of it, until that shows that it knows', t => {
+test('a peer is sent its own fact until it shows one that is at least as new', t => {
   const server = replica({ term: 1 });
   const tellsOfN1 = (effects: readonly Effect[]): boolean[] =>
     ofType(effects, 'send')
@@ -229,14 +229,14 @@ test('whoever speaks to a server tells it what it knows of it, until that shows 
     happen(server, nowMs, { type: 'connected', peer: nodeId('n1') });
   t.deepEqual(tellsOfN1(connect(20)), [true]);
   hear(server, 30, fact('n1', { term: 1, incarnation: 2, sequence: 8 }));
-  t.deepEqual(tellsOfN1(connect(35)), [true], 'an older boot has shown nothing');
+  t.deepEqual(tellsOfN1(connect(35)), [true], 'a fact from an older incarnation is not enough');
   const shown = hear(server, 40, fact('n1', { term: 1, incarnation: 3, sequence: 8 }));
   t.deepEqual(tellsOfN1(shown), [false]);
   t.deepEqual(tellsOfN1(connect(50)), [true], 'a new connection may lead to another process');
   t.true(sent(shown).length > 0);
 });
 
-test('when a majority has lost its logs, that is said, with what to do', t => {
+test('majorityLost is emitted once when a majority of voters has lost log entries', t => {
   const server = damaged();
   const beat = (nowMs: number): string[] => {
     server.heartbeatDeadline = moment(nowMs);
@@ -248,7 +248,7 @@ test('when a majority has lost its logs, that is said, with what to do', t => {
   t.false(beat(300).includes('majorityLost'), 'once');
 });
 
-test('a server stops rather than remove what it knows to be committed', t => {
+test('a server halts instead of truncating a committed entry', t => {
   const server = replica({ terms: [1, 1, 1], remembered: { committed: at(1, 3) } });
   const leader = { term: 2, role: 'leader', leader: nodeId('n1') } as const;
   receive(

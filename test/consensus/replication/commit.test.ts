@@ -27,7 +27,7 @@ test('a leader commits an entry once a majority holds it on disk, its own disk i
   ]);
 });
 
-test('the leader’s own entry counts only when it is durable', t => {
+test('the leader counts itself toward a commit only once the entry is durable', t => {
   const server = replica({ terms: [1] });
   makeLeader(server, 1000);
   happen(server, 1001, {
@@ -41,14 +41,14 @@ test('the leader’s own entry counts only when it is durable', t => {
   t.deepEqual(committed(persistAll(server, 1003)), [at(2, 3)]);
 });
 
-test('a leader does not count a server that lives in another term', t => {
+test('a leader ignores an acknowledgement from another term', t => {
   const server = replica({ terms: [1, 1] });
   makeLeader(server, 1000);
   const effects = hear(server, 1001, fact('n2', { term: 1, durable: at(2, 3) }));
   t.deepEqual(committed(effects), []);
 });
 
-test('a leader does not commit an entry of an older term by counting', t => {
+test('a leader does not commit an entry of an older term by counting replicas', t => {
   const server = replica({ terms: [1, 1] });
   makeLeader(server, 1000);
   const old = at(1, 2);
@@ -61,14 +61,14 @@ test('a leader does not commit an entry of an older term by counting', t => {
   t.deepEqual(committed(effects), []);
 });
 
-test('a server with another data directory is not counted', t => {
+test('a leader ignores an acknowledgement from another data directory', t => {
   const server = replica({ terms: [1] });
   makeLeader(server, 1000);
   const wiped = { ...fact('n2', { term: 2, durable: at(2, 2) }), directoryId: 'new' as never };
   t.deepEqual(committed(hear(server, 1001, wiped)), []);
 });
 
-test('a position may be taken back: the newest report counts, not the largest', t => {
+test('a leader uses a follower’s newest reported position, not its highest', t => {
   const server = replica({ terms: [1] });
   makeLeader(server, 1000);
   happen(server, 1001, {
@@ -81,11 +81,11 @@ test('a position may be taken back: the newest report counts, not the largest', 
   t.deepEqual(
     committed(persistAll(server, 1004)),
     [],
-    'the late report is older than what is known',
+    'the delayed report has an older sequence number',
   );
 });
 
-test('a claim to hold more than the leader has written proves nothing', t => {
+test('a leader ignores an acknowledgement beyond the end of its log', t => {
   const server = replica({ terms: [1] });
   makeLeader(server, 1000);
   t.deepEqual(
@@ -94,7 +94,7 @@ test('a claim to hold more than the leader has written proves nothing', t => {
   );
 });
 
-test('a follower adopts a commit position only when it holds that very entry', t => {
+test('a follower adopts a commit position within its log only if the term matches', t => {
   const server = replica({ terms: [1, 1, 2] });
   hear(server, 1, fact('n1', { term: 3, commit: at(3, 2) }));
   t.is(server.commit.index, 0 as never);
@@ -102,13 +102,13 @@ test('a follower adopts a commit position only when it holds that very entry', t
   t.deepEqual(server.commit, at(1, 2));
 });
 
-test('beyond its log a follower follows a commit position of the term of its last entry', t => {
+test('a follower commits its entire log if a later entry of its last term is committed', t => {
   const server = replica({ terms: [1, 2, 2] });
   hear(server, 1, fact('n1', { term: 2, commit: at(2, 9) }));
   t.deepEqual(server.commit, at(2, 3));
 });
 
-test('only what is committed and durable here is applied', t => {
+test('entries are applied only when committed and locally durable', t => {
   const server = replica({ terms: [1, 2, 2] });
   server.durableIndex = 2 as never;
   const effects = hear(server, 1, fact('n1', { term: 2, commit: at(2, 3) }));
@@ -140,7 +140,7 @@ test('a linearizable read waits for a round that a majority saw after it began',
   ]);
 });
 
-test('a deposed leader refuses the reads that wait', t => {
+test('a deposed leader refuses its pending reads', t => {
   const server = replica({ terms: [1] });
   makeLeader(server, 1000);
   happen(server, 1002, { type: 'read', id: 7 });
@@ -154,7 +154,7 @@ test('a deposed leader refuses the reads that wait', t => {
   ]);
 });
 
-test('a leader refuses proposals beyond its limit, and says so', t => {
+test('a leader refuses proposals as overloaded above the uncommitted byte limit', t => {
   const server = replica({ terms: [1] });
   makeLeader(server, 1000);
   const propose = (id: number) =>

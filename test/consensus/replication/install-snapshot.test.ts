@@ -22,7 +22,7 @@ import {
   sent,
 } from '../fixtures.ts';
 
-/** n0 follows n1, the leader of term 5, which refuses what n0 has asked for. */
+/** Makes n0 pull from n1, the leader of term 5, and delivers a refusal. */
 function refusedBy(server: Replica, reason: PullRefused['reason']): Effect[] {
   const leader = fact('n1', { term: 5, role: 'leader', sequence: 9, durable: at(5, 900) });
   hear(server, 10, { ...leader, leader: nodeId('n1'), seen: { term: leader.term, round: 3 } });
@@ -36,7 +36,7 @@ function refusedBy(server: Replica, reason: PullRefused['reason']): Effect[] {
     pulling: { stream: pull },
     log,
   } = server;
-  if (pull === undefined) throw new Error('n0 pulls from its leader');
+  if (pull === undefined) throw new Error('expected n0 to pull from the leader');
   const refusal: PullRefused = {
     type: 'pullRefused',
     pullId: pull.pullId,
@@ -55,7 +55,7 @@ const isTooOld = (body: MessageBody): boolean =>
 const fetched = (server: Replica, nowMs: number, position: Position | undefined): Effect[] =>
   happen(server, nowMs, { type: 'snapshotFetched', position });
 
-test('who is too far behind gets a snapshot, and pulls nothing meanwhile', t => {
+test('a follower that needs compacted entries fetches a snapshot and pauses pulling', t => {
   const server = replica({ terms: [1, 1, 1] });
   const effects = refusedBy(server, 'tooOld');
   t.deepEqual(ofType(effects, 'fetchSnapshot'), [{ type: 'fetchSnapshot', source: nodeId('n1') }]);
@@ -64,7 +64,7 @@ test('who is too far behind gets a snapshot, and pulls nothing meanwhile', t => 
   t.is(server.pulling.stream, undefined);
 });
 
-test('a snapshot ahead of the log begins it anew, in another generation', t => {
+test('a snapshot ahead of the log resets it and starts a new log generation', t => {
   const server = replica({ terms: [1, 1, 1] });
   refusedBy(server, 'tooOld');
   const effects = fetched(server, 100, at(4, 800));
@@ -74,11 +74,11 @@ test('a snapshot ahead of the log begins it anew, in another generation', t => {
   t.deepEqual(server.commit, at(4, 800));
   t.is(server.durableIndex, 800 as LogIndex);
   t.is(server.log.generation, 1);
-  t.is(termAt(server.log, 799), undefined, 'nothing is known of what lies before');
-  t.deepEqual(server.pulling.stream?.askedPrev, at(4, 800), 'it goes on from there');
+  t.is(termAt(server.log, 799), undefined, 'entries before the snapshot are gone');
+  t.deepEqual(server.pulling.stream?.askedPrev, at(4, 800), 'pulling resumes after the snapshot');
 });
 
-test('a log that holds the position durably is kept, with what comes after it', t => {
+test('installing a snapshot keeps a log that durably holds the snapshot’s position', t => {
   const server = replica({ terms: [1, 1, 1, 1] });
   refusedBy(server, 'tooOld');
   const effects = fetched(server, 100, at(1, 2));
@@ -88,7 +88,7 @@ test('a log that holds the position durably is kept, with what comes after it', 
   t.deepEqual(server.commit, at(1, 2));
 });
 
-test('a source without a snapshot is left alone for a while', t => {
+test('a sync source is temporarily avoided after a failed snapshot fetch', t => {
   const server = replica({ terms: [1] });
   refusedBy(server, 'tooOld');
   fetched(server, 100, undefined);
@@ -96,7 +96,7 @@ test('a source without a snapshot is left alone for a while', t => {
   t.true(server.pulling.deniedSources.has(nodeId('n1')));
 });
 
-test('a source refuses what it has cut off, also under an open stream', t => {
+test('a sync source refuses pulls for compacted entries, on new and open streams', t => {
   const server = replica();
   makeLeader(server, 1000);
   const proposals = Array.from({ length: 9 }, (_, id) => ({ id, payload: new Uint8Array(900) }));

@@ -25,7 +25,7 @@ import {
 
 const term = (value: number): Term => value as Term;
 
-/** n0 follows the leader n1 of the term and has opened a stream. */
+/** Returns n0 with an open pull stream to n1, the leader of `leaderTerm`. */
 function following(terms: readonly number[], leaderTerm: number): Replica {
   const server = replica({ terms });
   const leader = leaderFact(leaderTerm, 1);
@@ -38,7 +38,7 @@ function following(terms: readonly number[], leaderTerm: number): Replica {
   } as const;
   receive(server, 11, answer, leader);
   receive(server, 12, { type: 'updatePositionReply' }, leader);
-  if (server.pulling.stream?.source !== 'n1') throw new Error('n0 pulls from its leader');
+  if (server.pulling.stream?.source !== 'n1') throw new Error('expected n0 to pull from the leader');
   return server;
 }
 
@@ -88,7 +88,7 @@ const refuse = (server: Replica, body: Partial<PullRefused>): Effect[] =>
 
 const termsOf = (server: Replica): number[] => server.log.tail.map(entry => entry.term);
 
-test('a follower appends what continues its log, and reports it once it is durable', t => {
+test('a follower appends a matching batch and acknowledges it once it is durable', t => {
   const server = following([1, 1], 2);
   const effects = deliver(server, {
     prev: at(1, 2),
@@ -106,7 +106,7 @@ test('a follower appends what continues its log, and reports it once it is durab
   t.deepEqual(sent(after), [{ type: 'updatePosition', isOneWay: true, to: 'n1' }]);
 });
 
-test('over a long way one report at a time is under way, and the next one tells of all', t => {
+test('a follower keeps only one UpdatePosition in flight on a high-latency link', t => {
   const server = following([1, 1], 2);
   const leader = server.peers.get(nodeId('n1'));
   if (leader !== undefined) leader.roundTripMs = 90;
@@ -120,7 +120,7 @@ test('over a long way one report at a time is under way, and the next one tells 
   t.deepEqual(sent(effects), [report]);
 });
 
-test('a puller hears of a commit with the next entries, or soon without any', t => {
+test('a sync source announces a commit in an empty batch if no entries follow soon', t => {
   const source = following([1, 1], 1);
   const puller = fact('n2', { term: 1, durable: at(1, 2), last: at(1, 2) });
   const flow = { logGeneration: 0, consumedBytes: 0, windowBytes: 4000 };
@@ -134,7 +134,7 @@ test('a puller hears of a commit with the next entries, or soon without any', t 
   t.true(nextDeadline(source) > 35);
 });
 
-test('a batch that was repeated changes nothing', t => {
+test('a follower ignores a duplicate batch', t => {
   const server = following([1, 1], 2);
   const batch = { prev: at(1, 2), entries: entriesOf([2, 2], 3), sourceLast: at(2, 4) };
   deliver(server, batch);
@@ -153,7 +153,7 @@ test('after a gap the follower opens a new stream where its log ends', t => {
   t.like(request, { type: 'pullEntries', prev: at(1, 2), pullId: before + 1 });
 });
 
-test('an answer to an older stream is dropped', t => {
+test('a follower drops a batch from an older stream', t => {
   const server = following([1, 1], 2);
   deliver(server, {
     pullId: (server.pulling.stream?.pullId ?? 0) - 1,
@@ -163,7 +163,7 @@ test('an answer to an older stream is dropped', t => {
   t.deepEqual(termsOf(server), [1, 1]);
 });
 
-test('a conflicting end is removed toward a log with a later last term, and nothing before it', t => {
+test('a follower truncates only the conflicting suffix when the source has a later last term', t => {
   const server = following([1, 2, 2], 3);
   const effects = deliver(server, {
     prev: at(1, 1),
@@ -176,14 +176,14 @@ test('a conflicting end is removed toward a log with a later last term, and noth
   ]);
 });
 
-test('nothing is removed toward a log that is no later', t => {
+test('a follower does not truncate unless the source has a later last term', t => {
   const server = following([1, 2, 2], 3);
   deliver(server, { prev: at(1, 1), entries: entriesOf([1], 2), sourceLast: at(2, 9) });
   t.deepEqual(termsOf(server), [1, 2, 2]);
-  t.not(server.pulling.stream?.source, nodeId('n1'), 'the source is left alone for a while');
+  t.not(server.pulling.stream?.source, nodeId('n1'), 'the source is dropped');
 });
 
-test('nothing committed is removed, whatever the source says', t => {
+test('a follower never truncates committed entries', t => {
   const server = following([1, 2, 2], 3);
   hear(server, 15, fact('n2', { term: 3, commit: at(2, 2) }));
   const effects = deliver(server, {
@@ -217,7 +217,7 @@ test('entries of a later term raise the term before they are appended', t => {
   );
 });
 
-test('a batch whose entries do not follow each other is refused whole', t => {
+test('a follower rejects a batch with an index gap or decreasing terms', t => {
   for (const entries of [
     entriesOf([2, 1], 3),
     entriesOf([2], 4),
@@ -236,13 +236,13 @@ test('a diverged follower looks for the common entry before it removes anything'
   t.like(sent(effects)[0], { type: 'pullEntries', prev: at(1, 2) });
 });
 
-test('a source that lies behind does not make a follower go back', t => {
+test('a follower drops a lagging sync source instead of backtracking', t => {
   const server = following([1, 1, 2, 2], 3);
   refuse(server, { sourceLast: at(2, 3) });
   t.not(server.pulling.stream?.source, nodeId('n1'));
 });
 
-test('a late negative answer counts only for the log that asked (rb-15)', t => {
+test('a follower does not backtrack on a late refusal if its log has changed', t => {
   const server = following([1, 1], 2);
   const asked = { prev: at(1, 2), logGeneration: 0 };
   deliver(server, { prev: at(1, 2), entries: entriesOf([2, 2], 3), sourceLast: at(2, 4) });
@@ -251,11 +251,11 @@ test('a late negative answer counts only for the log that asked (rb-15)', t => {
   t.like(
     sent(effects)[0],
     { type: 'pullEntries', prev: at(2, 4) },
-    'it asks anew from where it is',
+    'the follower pulls again from its last entry',
   );
 });
 
-test('a source whose path leads through the follower is dropped', t => {
+test('a follower drops a sync source that would form a cycle', t => {
   const server = following([1, 1], 2);
   deliver(server, {
     prev: at(1, 2),
@@ -265,7 +265,7 @@ test('a source whose path leads through the follower is dropped', t => {
   t.not(server.pulling.stream?.source, nodeId('n1'));
 });
 
-test('a source serves a puller from where the logs match, within its window', t => {
+test('a sync source sends entries from the requested position, up to the flow-control window', t => {
   const server = replica({ terms: Array<number>(60).fill(1) });
   const ask = (body: object, nowMs = 10) =>
     sent(
@@ -290,11 +290,11 @@ test('a source serves a puller from where the logs match, within its window', t 
   t.is(batches.length, 2, 'two batches of 1,000 bytes fill the window');
   t.is(batches[0]?.[0], 11 as never);
   t.is(batches[1]?.[0], ((batches[0]?.at(-1) ?? 0) + 1) as never);
-  t.deepEqual(ask({ consumedBytes: 1000 }).length, 1, 'what was consumed is granted anew');
-  t.deepEqual(ask({ consumedBytes: 1000 }).length, 0, 'a repeated grant grants nothing');
+  t.deepEqual(ask({ consumedBytes: 1000 }).length, 1, 'consumed bytes reopen the window');
+  t.deepEqual(ask({ consumedBytes: 1000 }).length, 0, 'a duplicate window update has no effect');
 });
 
-test('a source that does not hold the entry says where the logs may meet', t => {
+test('a sync source refuses a diverged pull with a hint where the logs may match', t => {
   const server = replica({ terms: [1, 1, 3] });
   const [body] = sent(
     receive(

@@ -19,7 +19,7 @@ import {
 
 const another = 'another cluster' as ClusterId;
 
-/** A heartbeat from the owner of the first fact, in an envelope of which some fields differ. */
+/** Delivers a heartbeat from the owner of the first fact, overriding the given envelope fields. */
 function hearIn(
   server: Replica,
   nowMs: number,
@@ -36,7 +36,7 @@ function hearIn(
 const told = (effects: readonly Effect[], type: string): object[] =>
   ofType(effects, 'tell').flatMap(({ event }) => (event.type === type ? [event] : []));
 
-test('who has an identity drops everything that bears another, and says so once per interval', t => {
+test('a message with another cluster ID is dropped and reported once per minute', t => {
   const server = replica();
   const before = structuredClone({ ...server, rarelyTold: undefined });
   const config = { ...threeServers, clusterId: another, id: { term: 9, version: 9 } as never };
@@ -45,25 +45,25 @@ test('who has an identity drops everything that bears another, and says so once 
   const effects = hearIn(server, 10, fields, stranger);
   t.deepEqual(sent(effects), []);
   t.like(told(effects, 'foreignCluster')[0], { server: 'n1', clusterId: another });
-  t.deepEqual({ ...server, rarelyTold: undefined }, before, 'nothing of it was read');
+  t.deepEqual({ ...server, rarelyTold: undefined }, before, 'the replica is unchanged');
   t.deepEqual(hearIn(server, 11, fields, stranger), []);
   t.is(told(hearIn(server, 70_000, fields, stranger), 'foreignCluster').length, 1);
 });
 
-test('names are compared only while one of the two has no identity', t => {
+test('cluster names are compared only if one side has no cluster ID', t => {
   const server = replica();
   t.true(sent(hearIn(server, 10, { clusterName: 'renamed' }, fact('n1'))).length > 0);
   const nameless = { clusterId: undefined, clusterName: 'renamed' };
   t.deepEqual(sent(hearIn(server, 20, nameless, fact('n2'))), []);
 });
 
-test('a leader gives its cluster an identity when it has none, and all leaders the same one', t => {
+test('every leader derives the same ID for a cluster that has none', t => {
   const older = { ...threeServers, clusterId: undefined };
   const server = replica({ config: older });
   makeLeader(server, 1000);
   t.is(server.config?.clusterId, givenClusterId(older));
   t.is(server.config?.clusterId, `of-${directoryOf('n0')}` as ClusterId);
-  t.is(givenClusterId(threeServers), clusterId, 'who has one keeps it');
+  t.is(givenClusterId(threeServers), clusterId, 'an existing ID is kept');
   const other = createReplica({
     identity: { ...server.identity, proposedClusterId: another },
     persistent: {
@@ -83,7 +83,7 @@ test('a leader gives its cluster an identity when it has none, and all leaders t
   t.is(other.config?.clusterId, server.config?.clusterId);
 });
 
-test('an identity is not lost to an old configuration', t => {
+test('a server keeps its cluster ID when it adopts a configuration without one', t => {
   const server = replica();
   const newer = { ...threeServers, clusterId: undefined, id: { term: 3, version: 1 } as never };
   const effects = hearIn(server, 10, { clusterId: undefined, config: newer }, fact('n1'));

@@ -15,7 +15,7 @@ const cutLog = () =>
     tail: entriesOf([2, 2, 2, 5, 5], 8),
   });
 
-test('a log that was cut knows its base and what comes after, and nothing else', t => {
+test('a compacted log knows only its base and the entries after it', t => {
   const log = cutLog();
   t.deepEqual(
     [7, 8, 9, 11, 12, 13].map(index => termAt(log, index)),
@@ -29,7 +29,7 @@ test('a log that was cut knows its base and what comes after, and nothing else',
   );
 });
 
-test('whatever a puller asks for, the newest common position lies in the log', t => {
+test('the match hint lies within a compacted log for any requested position', t => {
   const log = cutLog();
   for (let term = 0; term <= 6; term += 1) {
     for (let index = 0; index <= 20; index += 1) {

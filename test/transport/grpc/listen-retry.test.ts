@@ -3,7 +3,7 @@ import { type AddressInfo, connect, createServer, type Socket } from 'node:net';
 import test from 'ava';
 import { listenPatiently } from '../../../src/transport/grpc/listen-retry.ts';
 
-/** An outgoing connection, and what ends it from the other side. */
+/** Opens an outgoing connection. Returns its local port and a function that closes it. */
 async function outgoingConnection(): Promise<{ port: number; end: () => void }> {
   const server = createServer().listen(0, '127.0.0.1');
   await once(server, 'listening');
@@ -13,7 +13,7 @@ async function outgoingConnection(): Promise<{ port: number; end: () => void }> 
   const port = client.localPort ?? 0;
   const [peer] = await accepted;
   const end = (): void => {
-    // The other side is the first to close: so the port is free at once.
+    // Reset from the remote side, so that the local port skips TIME_WAIT.
     peer.resetAndDestroy();
     server.close();
   };
@@ -27,7 +27,7 @@ const listenOn = (port: number) => (): Promise<NodeJS.ErrnoException | undefined
     server.listen(port, '127.0.0.1', () => server.close(() => resolve(undefined)));
   });
 
-test('a port that an outgoing connection has got by chance is waited for', async t => {
+test('listening waits for a port that an outgoing connection is using', async t => {
   const { port, end } = await outgoingConnection();
   const said: string[] = [];
   await listenPatiently({ host: 'localhost', port }, listenOn(port), {
@@ -37,10 +37,10 @@ test('a port that an outgoing connection has got by chance is waited for', async
       end();
     },
   });
-  t.deepEqual(said, [`waits for 127.0.0.1:${port}: an outgoing connection has the port`]);
+  t.deepEqual(said, [`waiting for 127.0.0.1:${port}: an outgoing connection is using the port`]);
 });
 
-test('it is given up after a while, and the sentence says which ports are safe', async t => {
+test('listening times out and suggests a lower port if an outgoing connection keeps the port', async t => {
   const { port, end } = await outgoingConnection();
   t.teardown(end);
   await t.throwsAsync(
@@ -53,7 +53,7 @@ test('it is given up after a while, and the sentence says which ports are safe',
   );
 });
 
-test('a port on which somebody listens is not waited for', async t => {
+test('listening fails immediately if another server has the port and retryMs is 0', async t => {
   const blocker = createServer().listen(0, '127.0.0.1');
   await once(blocker, 'listening');
   t.teardown(() => blocker.close());

@@ -76,7 +76,7 @@ test('a port that is in use is tried again until it is free', async t => {
 const settledAfter = (ms: number): Promise<undefined> =>
   new Promise(resolve => setTimeout(() => resolve(undefined), ms));
 
-test('a port that stays in use is given up with a sentence, and taken once it is free', async t => {
+test('listen throws a StartupError while the port is in use and succeeds once it is free', async t => {
   const { server } = await countingServer(t);
   const [port = 0] = await freePorts(1);
   const other = createServer().listen(port, host);
@@ -89,22 +89,22 @@ test('a port that stays in use is given up with a sentence, and taken once it is
   await socketTo(t, port);
 });
 
-test('connections beyond the limit are turned away, and those before them go on', async t => {
+test('connections above the limit are rejected without affecting existing ones', async t => {
   const { port, open, refusals } = await countingServer(t, { connectionsMax: 3 });
   const openStream = clientOf(t, port);
   openStream();
-  await until('one is served', () => open.size === 1);
+  await until('the first stream is open', () => open.size === 1);
   const two = [await socketTo(t, port), await socketTo(t, port)];
   const late = await Promise.all(Array.from({ length: 20 }, () => socketTo(t, port)));
   await Promise.all(late.map(isClosed));
-  await until('all are told of', () => refusals.length === late.length);
-  t.true(refusals.every(reason => reason === '3 connections are open already'));
+  await until('all rejections are reported', () => refusals.length === late.length);
+  t.true(refusals.every(reason => reason === 'the limit of 3 connections is reached'));
   openStream();
-  await until('the first one goes on', () => open.size === 2);
+  await until('the first connection opens another stream', () => open.size === 2);
   for (const socket of two) socket.destroy();
 });
 
-test('who says nothing, or speaks something else, is turned away with a reason', async t => {
+test('silent and non-HTTP/2 connections are rejected with a reason', async t => {
   const { port, refusals } = await countingServer(t, { greetingMs: 1000 });
   const silent = await socketTo(t, port);
   const slow = await socketTo(t, port);
@@ -115,8 +115,8 @@ test('who says nothing, or speaks something else, is turned away with a reason',
   tls.write(Buffer.concat([Buffer.from([22, 3, 1, 2, 0, 1, 0, 1, 252, 3, 3]), Buffer.alloc(32)]));
   await Promise.all([silent, slow, web, tls].map(isClosed));
   const count = (reason: string) => refusals.filter(text => text === reason).length;
-  t.is(count('connected, and said nothing that this port understands'), 2);
-  t.is(count('speaks another protocol than gRPC without encryption'), 2);
+  t.is(count('timed out waiting for the HTTP/2 preface'), 2);
+  t.is(count('unsupported protocol: expected gRPC without TLS'), 2);
   t.is(refusals.length, 4);
 });
 
@@ -126,43 +126,43 @@ test('streams of one connection beyond the limit wait until others end', async t
   openStream();
   await until('the limit is known', () => open.size === 1);
   const streams = Array.from({ length: streamsMax + 19 }, openStream);
-  await until('as many as may be', () => open.size === streamsMax);
+  await until('the stream limit is reached', () => open.size === streamsMax);
   await settledAfter(200);
   t.is(open.size, streamsMax);
   for (const stream of streams.slice(0, 20)) stream.cancel();
-  await until('those that waited', () => open.size === streamsMax);
+  await until('the queued streams are open', () => open.size === streamsMax);
   await settledAfter(200);
   t.is(open.size, streamsMax);
 });
 
-test('a place that is left takes nobody, and lets go of those who are in', async t => {
+test('closing one endpoint ends its connections and refuses new ones', async t => {
   const { server, port, open } = await countingServer(t);
   const [second = 0] = await freePorts(1);
   await server.listen({ host, port: second });
   const stays = clientOf(t, second)();
   const goes = clientOf(t, port)();
-  await until('both are served', () => open.size === 2);
+  await until('both streams are open', () => open.size === 2);
   const ended = once(goes, 'error');
   server.leave({ host, port });
   await ended;
-  await until('one is left', () => open.size === 1);
+  await until('one stream remains', () => open.size === 1);
   const refused = connect(port, host);
   const [error] = await once(refused, 'error');
   t.is((error as NodeJS.ErrnoException).code, 'ECONNREFUSED');
   stays.cancel();
 });
 
-test('a server that is closed lets go of everybody', async t => {
+test('closing the server ends all connections', async t => {
   const { server, port, open } = await countingServer(t);
   const ended = once(clientOf(t, port)(), 'error');
-  await until('it is served', () => open.size === 1);
+  await until('the stream is open', () => open.size === 1);
   await server.close();
   await ended;
-  await until('nobody is left', () => open.size === 0);
+  await until('all streams are closed', () => open.size === 0);
   t.is(open.size, 0);
 });
 
-test('a request that is larger than any of ours is refused before it is read', async t => {
+test('an oversized request is rejected with RESOURCE_EXHAUSTED', async t => {
   const { port } = await countingServer(t);
   const stream = clientOf(t, port)();
   const told = new Promise<ServiceError>(resolve => stream.on('error', resolve));

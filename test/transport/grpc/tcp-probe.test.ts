@@ -3,7 +3,7 @@ import { type AddressInfo, createServer } from 'node:net';
 import test from 'ava';
 import { knock } from '../../../src/transport/grpc/tcp-probe.ts';
 
-test('a machine refuses where no process listens, and only there', async t => {
+test('a TCP probe reports a listening port as open and a closed port as refused', async t => {
   const server = createServer(socket => socket.destroy()).listen(0, '127.0.0.1');
   await once(server, 'listening');
   const place = { host: 'localhost', port: (server.address() as AddressInfo).port };

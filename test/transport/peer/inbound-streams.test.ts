@@ -12,7 +12,7 @@ const usedBytes = (): number => {
 
 for (const { title, holds } of streamOwners) test(title, t => t.true(holds()));
 
-test('nothing is kept of strangers that ask for a vote', t => {
+test('vote requests from non-members do not leak memory', t => {
   const { handlers, received } = streamsOf0();
   let answered = 0;
   const before = usedBytes();
@@ -22,9 +22,9 @@ test('nothing is kept of strangers that ask for a vote', t => {
       if (error !== null) answered += 1;
     });
   }
-  t.is(answered, 20_000, 'each has its answer at once');
+  t.is(answered, 20_000, 'every request is rejected immediately');
   received.length = 0;
   const grownBytes = usedBytes() - before;
-  t.true(grownBytes < 2 * 1024 * 1024, `${grownBytes} bytes are kept`);
-  t.is(typeof handlers.RequestVote, 'function', 'the streams are still there');
+  t.true(grownBytes < 2 * 1024 * 1024, `the heap grew by ${grownBytes} bytes`);
+  t.is(typeof handlers.RequestVote, 'function', 'the handlers were not garbage-collected');
 });

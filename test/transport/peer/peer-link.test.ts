@@ -10,7 +10,7 @@ import { until } from '../../fixtures/until.ts';
 
 const host = '127.0.0.1';
 
-/** A server that takes every stream and never says a word on it. */
+/** Starts a server that accepts every stream and never replies. */
 async function silentServer(t: ExecutionContext) {
   const [port = 0] = await freePorts(1);
   const open = new Set<unknown>();
@@ -53,24 +53,24 @@ function linkTo(
   return { link, connections: () => connections };
 }
 
-test('a peer that has moved is looked for where it is now, not where it was', async t => {
+test('a link reconnects to the peer’s new address first', async t => {
   const [old, moved] = [await silentServer(t), await silentServer(t)];
-  // Whoever waits at a dead address is told by nobody.
+  // With this long timeout, the link would hang if it tried the old address first.
   const { link, connections } = linkTo(t, old.place, 3_600_000);
-  await until('the link', () => connections() === 1);
+  await until('the link is connected', () => connections() === 1);
   link.moveTo(moved.place);
   await old.server.close();
-  await until('the link to the new place', () => connections() === 2);
+  await until('the link is connected to the new address', () => connections() === 2);
   t.true(moved.open.size > 0);
 });
 
-test('servers find each other past the proxy that leads out', async t => {
+test('peer links ignore http_proxy', async t => {
   const { place } = await silentServer(t);
   process.env['http_proxy'] = 'http://127.0.0.1:9';
   t.teardown(() => {
     delete process.env['http_proxy'];
   });
   const { connections } = linkTo(t, place, 3_600_000);
-  await until('the link', () => connections() === 1);
+  await until('the link is connected', () => connections() === 1);
   t.pass();
 });

@@ -3,7 +3,10 @@ import type { Knock } from '../../../src/transport/grpc/tcp-probe.ts';
 import { HealWatch } from '../../../src/transport/peer/reconnect-probe.ts';
 import { until } from '../../fixtures/until.ts';
 
-/** What happens at a silent link whose machine answers so, one time after the other. */
+/**
+ * Feeds probe results to a silent link and returns the number of probes before it reconnects, if it
+ * does.
+ */
 async function healedAfter(
   t: { teardown(run: () => void): void },
   answers: readonly Knock[],
@@ -22,16 +25,16 @@ async function healedAfter(
     },
   });
   t.teardown(() => watch.stop());
-  await until('all answers', () => knocks > answers.length);
+  await until('all probe results are consumed', () => knocks > answers.length);
   return healedAt;
 }
 
-test('a link that was cut is opened anew as soon as its machine answers', async t => {
+test('a partitioned link reconnects as soon as a probe succeeds', async t => {
   t.is(await healedAfter(t, ['silent', 'silent', 'open', 'open']), 3);
   t.is(await healedAfter(t, ['unreachable', 'open']), 2);
 });
 
-test('a server that is only slow, or dead, keeps what it has', async t => {
+test('probes trigger no reconnect for a slow or crashed peer', async t => {
   t.is(await healedAfter(t, ['open', 'open', 'open']), undefined);
   t.is(await healedAfter(t, ['refused', 'open', 'open']), undefined);
 });

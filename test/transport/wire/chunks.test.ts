@@ -12,10 +12,10 @@ const roomOf = (maxBytes = wholeMaxBytes): Room => ({ usedBytes: 0, maxBytes });
 const whole = Buffer.alloc(2.5 * pieceMaxBytes).map((_, place) => place % 251);
 const [first, second, third] = [...partsOf(whole)];
 if (first === undefined || second === undefined || third === undefined) {
-  throw new Error('two and a half pieces are three parts');
+  throw new Error('expected the payload to split into three chunks');
 }
 
-test('parts become a whole when the last one is there, and then take no room', t => {
+test('the last chunk completes the payload and releases its memory budget', t => {
   const room = roomOf();
   const assembly = new Assembly(room);
   t.is(assembly.take('a', first.bytes, first.piece), undefined);
@@ -25,7 +25,7 @@ test('parts become a whole when the last one is there, and then take no room', t
   t.is(room.usedBytes, 0);
 });
 
-test('what is announced takes no memory, only what has come', t => {
+test('reassembly allocates memory for received bytes, not for the announced size', t => {
   const room = roomOf();
   const before = process.memoryUsage().arrayBuffers;
   const announced = { offset: 0, totalBytes: wholeMaxBytes };
@@ -35,7 +35,7 @@ test('what is announced takes no memory, only what has come', t => {
   t.true(process.memoryUsage().arrayBuffers - before < wholeMaxBytes);
 });
 
-test('a first part begins anew; any other one must continue', t => {
+test('a chunk must start a new payload or continue the current one', t => {
   const assembly = new Assembly(roomOf());
   const refused = { name: 'MalformedMessage', message: /does not follow what came before/ };
   t.throws(() => assembly.take('a', second.bytes, second.piece), refused);
@@ -52,7 +52,7 @@ test('a first part begins anew; any other one must continue', t => {
   t.throws(() => assembly.take('c', second.bytes, second.piece), refused);
 });
 
-test('parts that are tiny, too large, beyond the end or of too much are refused', t => {
+test('chunks with an invalid size, offset or total are rejected', t => {
   const assembly = new Assembly(roomOf());
   const take = (length: number, offset: number, totalBytes: number) => () =>
     assembly.take('a', Buffer.alloc(length), { offset, totalBytes });
@@ -65,7 +65,7 @@ test('parts that are tiny, too large, beyond the end or of too much are refused'
   t.throws(take(20_000, 0, 2 ** 60), { message: /piece.totalBytes/ });
 });
 
-test('who sends parts shares the room with the others, and gives it back', t => {
+test('senders share one reassembly budget, and a dropped payload frees its share', t => {
   const room = roomOf(3 * pieceMaxBytes);
   const assemblies = Array.from({ length: 4 }, () => new Assembly(room));
   const [one, , , last] = assemblies;

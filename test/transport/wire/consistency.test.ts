@@ -2,7 +2,7 @@ import test from 'ava';
 import { Consistency } from '../../../src/transport/generated/gossipraft/Consistency.ts';
 import { readConsistency, writeConsistency } from '../../../src/transport/wire/consistency.ts';
 
-test('every consistency of the wire is known, and travels there and back', t => {
+test('every protobuf consistency level round-trips', t => {
   for (const wireName of Object.values(Consistency)) {
     const consistency = readConsistency(wireName);
     t.truthy(consistency, wireName);
@@ -10,7 +10,7 @@ test('every consistency of the wire is known, and travels there and back', t => 
   }
 });
 
-test('a consistency that is unknown is none, and never taken for the weakest', t => {
+test('an unknown consistency level decodes to undefined', t => {
   for (const wireName of ['', '4', 'CONSISTENCY_STRONGEST', 'constructor']) {
     t.is(readConsistency(wireName), undefined, wireName);
   }
