@@ -10,12 +10,12 @@ import {
 } from './core/options.ts';
 import { mix, Random } from './core/random.ts';
 
-/** Whether a seed is one of those that are made to catch an old leader that answers alone. */
+/** Returns whether the seed is tuned to expose stale lease reads from a deposed leader. */
 export const isAimedAtLeases = (seed: number): boolean =>
   optionsFor(seed).faultKinds[0] === 'changeSides';
 
 export function optionsFor(seed: number): SimulationOptions {
-  // What came later draws from a stream of its own: the seeds stay what they were.
+  // Separate random streams let an option be added without changing the rest of a seed's options.
   const later = new Random(mix(seed, 8));
   const options = plainOptions(seed, later);
   const plain = later.chance(0.3) ? aimedAtLeases(options, later) : options;
@@ -24,7 +24,7 @@ export function optionsFor(seed: number): SimulationOptions {
   const clocks = new Random(mix(seed, 17));
   const kinds = [...changing.faultKinds, ...clockKinds.filter(() => clocks.chance(0.25))];
   const drawn = { ...changing, faultKinds: kinds, compactionKeeps };
-  // The servers are told how far their clocks may be apart, and it is true.
+  // Configure the servers with the actual bound on clock drift.
   const timings = { ...drawn.timings, clockDriftMax: drawn.clockDrift };
   const damaged = withOlderDisk(withNeighbour(withDamage({ ...drawn, timings })));
   return withServices(
@@ -32,7 +32,7 @@ export function optionsFor(seed: number): SimulationOptions {
   );
 }
 
-/** The order of the draws is part of every seed. */
+/** Chooses the base options. Reordering the random calls would change every seed. */
 function plainOptions(seed: number, later: Random): SimulationOptions {
   const random = new Random(mix(seed, 1));
   const electionTimeoutMs = random.pick([150, 300, 1000] as const);
@@ -105,23 +105,23 @@ function workloadFor(seed: number, electionTimeoutMs: number): Workload {
   };
 }
 
-/** Disks lose a part of their logs: where no member comes or goes, or a majority might be lost. */
+/** Sometimes enables log loss. Membership must be fixed, or a majority could be lost. */
 function withDamage(options: SimulationOptions): SimulationOptions {
   const isDamaged = options.spareCount === 0 && new Random(mix(options.seed, 18)).chance(0.25);
   return isDamaged ? { ...options, faultKinds: [...options.faultKinds, 'loseLog'] } : options;
 }
 
-/** A data directory is put back from an older copy, once; its server is replaced then. */
+/** Sometimes enables one data directory rollback, after which that server is replaced. */
 function withOlderDisk(options: SimulationOptions): SimulationOptions {
   const { spareCount, neighbour, serverCount, faultKinds: kinds } = options;
   const isApart = spareCount > 0 || neighbour !== 'none' || serverCount < 3;
-  // A stream that leaves the seeds alone which have once shown a bug.
+  // The stream number is chosen so that regression seeds are not selected.
   const isChosen = new Random(mix(options.seed, 75)).chance(0.12);
   if (isApart || kinds.includes('wipe') || !isChosen) return options;
   return { ...options, faultKinds: [...kinds, 'olderDisk'] };
 }
 
-/** Server by server, a newer version takes the place of the older one. */
+/** Sometimes schedules a rolling upgrade. */
 function withUpgrades(options: SimulationOptions): SimulationOptions {
   const random = new Random(mix(options.seed, 34));
   const { serverCount, spareCount, stormMs, neighbour } = options;
@@ -131,9 +131,11 @@ function withUpgrades(options: SimulationOptions): SimulationOptions {
   return { ...options, upgradesAtMs };
 }
 
-/** Nobody writes keys but the clients whose history of the store is judged as a whole. */
+/**
+ * Sometimes enables the multi-key linearizability workload, which replaces all other key writes.
+ */
 function withStore(options: SimulationOptions): SimulationOptions {
-  // As above: a stream that leaves the seeds alone which have once shown a bug.
+  // The stream number is chosen so that regression seeds are not selected.
   const isChosen = new Random(mix(options.seed, 223)).chance(0.15);
   if (!isChosen) return options;
   const { workload, timings } = options;
@@ -142,9 +144,9 @@ function withStore(options: SimulationOptions): SimulationOptions {
   return { ...options, workload: { ...workload, hasStore: true, ttlMs, holderCount } };
 }
 
-/** Not where older bugs were found that are still planted, which is among the first seeds. */
+/** Sometimes enables jobs. Seeds up to 500 are excluded because mutation tests depend on them. */
 function withJobs(options: SimulationOptions): SimulationOptions {
-  // As above: a stream that leaves the seeds alone which have once shown a bug.
+  // The stream number is chosen so that regression seeds are not selected.
   const isChosen = options.seed > 500 && new Random(mix(options.seed, 319)).chance(0.25);
   if (!isChosen) return options;
   const { workload, timings } = options;
@@ -152,15 +154,17 @@ function withJobs(options: SimulationOptions): SimulationOptions {
   return { ...options, workload: { ...workload, hasJobs: true, ttlMs } };
 }
 
-/** Nodes are given up after seconds, so it takes longer, and less happens beside it. */
+/**
+ * Sometimes enables services. Node failover takes seconds, so these runs are longer and lighter.
+ */
 function withServices(options: SimulationOptions): SimulationOptions {
   const { workload, seed, spareCount, neighbour } = options;
-  // As above: a stream that leaves the seeds alone which have once shown a bug.
+  // The stream number is chosen so that regression seeds are not selected.
   const isChosen = seed > 2000 && new Random(mix(seed, 82)).chance(0.25);
   const isApart = workload.hasJobs || workload.hasStore || spareCount > 0 || neighbour !== 'none';
   if (isApart || !isChosen) return options;
   const electionTimeoutMs = 1000;
-  // Above all, servers that nobody hears for longer than the time of grace.
+  // Favour faults that make a server unreachable for longer than the grace period.
   const others = options.faultKinds.filter(kind => !['wipe', 'olderDisk', 'sleep'].includes(kind));
   const kinds = [...others.slice(0, 3), ...(['isolateLeader', 'partition', 'kill'] as const)];
   const timings = { ...options.timings, electionTimeoutMs, heartbeatIntervalMs: 100 };
@@ -174,14 +178,14 @@ function withServices(options: SimulationOptions): SimulationOptions {
   };
 }
 
-/** There is room for a handful of idempotency keys. */
+/** Sometimes limits the idempotency table to about five keys. */
 function withLittleRoom(options: SimulationOptions): SimulationOptions {
   const isChosen = new Random(mix(options.seed, 23)).chance(0.2);
   if (!options.workload.hasIdempotencyKeys || !isChosen) return options;
   return { ...options, workload: { ...options.workload, idempotencyMaxBytes: 5 * bytesPerUse } };
 }
 
-/** The snapshot of a server cannot be read at its next start. */
+/** Sometimes enables the fault that makes a server's snapshot unreadable. */
 function withLostSnapshots(options: SimulationOptions): SimulationOptions {
   const { spareCount, snapshotInterval, faultKinds: kinds } = options;
   const isChosen = new Random(mix(options.seed, 154)).chance(0.15);
@@ -189,7 +193,7 @@ function withLostSnapshots(options: SimulationOptions): SimulationOptions {
   return { ...options, faultKinds: [...kinds, 'loseSnapshot'] };
 }
 
-/** There is another cluster of equal names; it and its namesake stay as they are. */
+/** Sometimes adds a foreign cluster with the same names, if the membership is fixed. */
 function withNeighbour(options: SimulationOptions): SimulationOptions {
   const random = new Random(mix(options.seed, 19));
   if (options.spareCount > 0 || !random.chance(0.15)) return options;
@@ -197,7 +201,7 @@ function withNeighbour(options: SimulationOptions): SimulationOptions {
   return { ...options, neighbour, faultKinds: [...options.faultKinds, 'mixUp'] };
 }
 
-/** Servers are added, removed, replaced and moved while all the rest goes wrong. */
+/** Enables adding, removing, replacing and moving servers alongside the other faults. */
 function withChangingMembers(options: SimulationOptions, random: Random): SimulationOptions {
   const kinds = options.faultKinds.filter(kind => kind !== 'wipe');
   const often = kinds.slice(0, random.between(1, 4)).map(() => 'changeMembers' as const);
@@ -210,7 +214,7 @@ function withChangingMembers(options: SimulationOptions, random: Random): Simula
   return random.chance(0.6) ? aimedAtMembers(changing, random) : changing;
 }
 
-/** What it takes to catch two leaders that change the members apart from each other. */
+/** Tunes the options to provoke conflicting membership changes by two leaders. */
 function aimedAtMembers(options: SimulationOptions, random: Random): SimulationOptions {
   const { electionTimeoutMs } = options.timings;
   const kinds = [
@@ -246,8 +250,8 @@ function aimedAtMembers(options: SimulationOptions, random: Random): SimulationO
 }
 
 /**
- * What it takes to catch an old leader that answers alone while a new one commits: leases longer
- * than elections, impatient writers, readers everywhere, and voters that come back at once.
+ * Tunes the options to provoke lease reads on an old leader while a new one commits: long leases,
+ * short write timeouts, many readers and voters that restart immediately.
  */
 function aimedAtLeases(options: SimulationOptions, random: Random): SimulationOptions {
   const { electionTimeoutMs } = options.timings;

@@ -9,7 +9,9 @@ export type SeedOutcome =
   | { readonly type: 'passed'; readonly report: WorldReport }
   | { readonly type: 'failed'; readonly violation: string };
 
-/** Runs one seed, or a part of its plan. Anything but a failed check is a bug and is thrown. */
+/**
+ * Runs one seed, optionally with a custom fault plan. Returns violations and rethrows other errors.
+ */
 export async function runSeed(
   seed: number,
   plan?: readonly Fault[],
@@ -32,11 +34,11 @@ export type FailedSeed = {
   readonly options: SimulationOptions;
   readonly violation: string;
   readonly planned: number;
-  /** The faults without any of which the seed no longer fails. */
+  /** The reduced fault plan that still causes a failure. */
   readonly plan: readonly Fault[];
 };
 
-/** Leaves out of a failing plan whatever is not needed for the failure, within `runsMax` runs. */
+/** Removes the faults that are not needed to reproduce a failure, in at most `runsMax` runs. */
 export async function shrink(seed: number, violation: string, runsMax = 200): Promise<FailedSeed> {
   const options = optionsFor(seed);
   const whole = planFor(options);

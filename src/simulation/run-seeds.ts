@@ -4,7 +4,7 @@ import { Marks } from './core/coverage.ts';
 import type { SeedOutcome } from './run-seed.ts';
 import type { WorldReport } from './world.ts';
 
-/** What a thread says of a seed: only plain objects travel between threads. */
+/** A seed's outcome as plain data that a worker thread can post. */
 export type SeedMessage =
   | { readonly seed: number; readonly outcome: SeedOutcome }
   | {
@@ -14,13 +14,13 @@ export type SeedMessage =
       };
     };
 
-/** So many seeds in a row. */
+/** Returns `count` consecutive seeds starting at `from`. */
 export const seedsFrom = ({ from, count }: { from: number; count: number }): readonly number[] =>
   Array.from({ length: count }, (_, place) => from + place);
 
 /**
- * Runs seeds on all cores. Each is told when it is done, in no order; nothing new is begun once
- * that returns false. Throws what a seed throws: a bug of the simulator.
+ * Runs seeds on all cores and calls `onOutcome` as each finishes. Starts no more seeds once the
+ * callback returns false. Rejects if a run throws an unexpected error.
  */
 export async function runSeeds(
   seeds: readonly number[],

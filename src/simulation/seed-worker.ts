@@ -2,7 +2,7 @@ import { parentPort } from 'node:worker_threads';
 import { runSeed } from './run-seed.ts';
 import type { SeedMessage } from './run-seeds.ts';
 
-/* Runs the seeds that it is given, one after the other. */
+/* The worker thread for `runSeeds`. It runs each seed it receives and posts the outcome. */
 
 parentPort?.on('message', async (seed: number) => {
   const outcome = await runSeed(seed);

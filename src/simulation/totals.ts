@@ -1,7 +1,7 @@
 import { Marks } from './core/coverage.ts';
 import type { WorldReport } from './world.ts';
 
-/** What many seeds come to. */
+/** Statistics summed over many seeds. */
 export type SimulationTotals = {
   seeds: number;
   events: number;

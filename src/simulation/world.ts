@@ -25,10 +25,10 @@ import { SimulatedFleet } from './workloads/services.ts';
 import { SimulatedStoreReader } from './workloads/store-reader.ts';
 import { SimulatedWatcher } from './workloads/watcher.ts';
 
-/** A seed that takes more steps than this makes no progress, without noticing it. */
+/** A run that takes more steps than this is considered livelocked. */
 const stepsMax = 400_000;
 
-/** Whoever asks the servers for something. */
+/** The constructor signature shared by all workloads. */
 type Kind<One> = new (
   place: number,
   servers: readonly SimulatedServer[],
@@ -43,13 +43,13 @@ export type WorldReport = {
   readonly virtualMs: number;
   readonly committed: number;
   readonly acked: number;
-  /** Reads and writes of keys in the history that was found linearizable. */
+  /** The number of operations covered by the linearizability checks. */
   readonly keyOperations: number;
   readonly network: NetworkTotals;
   readonly marks: Marks;
 };
 
-/** One seed's cluster, its clients and its misfortunes, from the first start to the last check. */
+/** One simulation run: a cluster, its clients, the injected faults and the final checks. */
 export class World {
   readonly #options: SimulationOptions;
   readonly #queue = new EventQueue();
@@ -70,7 +70,7 @@ export class World {
   readonly #operator: SimulatedOperator;
   readonly #neighbour: Neighbour | undefined;
   #nowMs = 0;
-  /** The last event has left no promise to settle. */
+  /** False if the last event may have left promise callbacks to run. */
   #isAtRest = true;
   #violation: string | undefined;
 
@@ -109,7 +109,8 @@ export class World {
     };
     const founders = all.slice(0, serverCount);
     this.#servers = all.map((_, place) => {
-      // Those who join later may list all of them in their files: they must not found a cluster.
+      // Spare servers list all servers in their configuration and must not bootstrap a second
+      // cluster.
       const listed = place < serverCount ? founders : all;
       return new SimulatedServer(place, listed, around);
     });
@@ -131,7 +132,7 @@ export class World {
     this.#fleets = some(hasServices ? 1 : 0, SimulatedFleet);
   }
 
-  /** One line per server: its role, term, positions and configuration. */
+  /** Returns one line per server with its role, term, log positions and configuration. */
   describe(): string[] {
     return this.#servers.map(({ id, replica, appliedIndex, isPaused }) => {
       if (replica === undefined) return `${id} is down`;
@@ -147,7 +148,10 @@ export class World {
     });
   }
 
-  /** Throws a SimulationFailure when an invariant is violated, or nobody leads in the end. */
+  /**
+   * Runs the fault plan and all checks. Throws `SimulationFailure` on a safety or liveness
+   * violation.
+   */
   async run(plan: readonly Fault[]): Promise<WorldReport> {
     const { electionTimeoutMs } = this.#options.timings;
     for (const server of this.#servers) {
@@ -212,21 +216,21 @@ export class World {
     return true;
   }
 
-  /** Lets promises settle before the next event: so a seed runs the same every time. */
+  /** Lets promise callbacks run before the next event, which keeps the run deterministic. */
   async #rest(): Promise<void> {
     this.#isAtRest = true;
     await turnOfTheOthers();
   }
 
   /**
-   * Some of the damage is permanent, but a majority of the servers remains connected, over whatever
-   * path: a leader must emerge, and every client must get its writes through.
+   * Leaves some permanent faults but keeps a majority connected, possibly indirectly. Checks that a
+   * leader is elected and every client completes writes.
    */
   async #runLivenessPhase(): Promise<void> {
     this.#network.calmDown();
     for (const client of this.#clients) client.calmDown();
     const isFounded = this.#servers.some(({ hasJoined }) => hasJoined);
-    // While members come and go, which servers form a majority may still change.
+    // Add no permanent faults during membership changes, because the majority may still change.
     if (isFounded && !this.#areMembersChanging) this.#leavePermanentFault();
     const ackedBefore = this.#clients.map(({ ackedCount }) => ackedCount);
     const isServed = (): boolean =>
@@ -239,10 +243,12 @@ export class World {
       this.#uncommitted() * roundTripMs;
     const isAlive = await this.#runUntil(this.#nowMs + patienceMs, isServed);
     const overrun = this.#events() > stepsMax ? ' (too many steps)' : '';
-    demand(isAlive, `liveness: a connected majority serves nobody${overrun}`);
+    demand(isAlive, `liveness: clients made no progress with a connected majority${overrun}`);
   }
 
-  /** Entries left behind by clients that kept retrying: they have to be committed first. */
+  /**
+   * Returns the largest backlog of uncommitted entries, which must commit before new writes can.
+   */
   #uncommitted(): number {
     return Math.max(
       0,
@@ -264,7 +270,7 @@ export class World {
     this.#leaveOnlyATree(connected);
   }
 
-  /** Cuts links at random, but keeps one path through all servers. */
+  /** Blocks random links but keeps one path through all servers. */
   #leaveOnlyATree(servers: readonly SimulatedServer[]): void {
     const keep = this.#random.pick([0, 0.3, 1] as const);
     if (keep < 1) this.#marks.note('liveness over a sparse network');
@@ -283,8 +289,8 @@ export class World {
   }
 
   /**
-   * Once all faults are mended, all servers converge; and after one more change of leader, although
-   * nobody writes any more, everything in the logs is committed and can be read.
+   * Repairs all faults, stops the writers and checks that the servers converge. Then restarts the
+   * leader and checks that all entries are committed and readable without further writes.
    */
   async #converge(): Promise<void> {
     this.#misfortunes.mendAll();
@@ -316,10 +322,10 @@ export class World {
     };
     ask();
     await this.#runUntil(this.#nowMs + 60 * electionTimeoutMs, () => isAnswered);
-    demand(isAnswered, 'liveness: a healthy cluster answers no read');
+    demand(isAnswered, 'liveness: a healthy cluster did not serve a quorum read');
   }
 
-  /** Every lease ends on every member, although nobody writes. */
+  /** Checks that every lease expires on every member without client writes. */
   async #demandExpiry(): Promise<void> {
     const { timings, workload, clockDrift } = this.#options;
     const longestMs = (2 * workload.ttlMs) / (1 - clockDrift);
@@ -329,12 +335,12 @@ export class World {
       return this.#servers.every(server => server.leaseCount === 0 || !isMember(config, server));
     };
     const isGone = await this.#runUntil(this.#nowMs + patienceMs, isOver);
-    demand(isGone, 'liveness: what was to expire is still there');
+    demand(isGone, 'liveness: some leases never expired');
   }
 
-  /** Once all members understand the newer commands, the level is raised. */
+  /** Checks that the feature level rises once all members are upgraded. */
   async #demandLevel(): Promise<void> {
-    // A server that has lost its disk and is not a member never tells again what it understands.
+    // A wiped server that has not rejoined never reports its supported level.
     const isWhole = this.#servers.every(({ isImpaired }) => !isImpaired);
     if (this.#options.upgradesAtMs.length === 0 || !isWhole) return;
     const patienceMs = 5000 + 20 * this.#options.timings.electionTimeoutMs;
@@ -344,7 +350,7 @@ export class World {
       return this.#servers.every(server => server.level === level || !isMember(config, server));
     };
     const isDone = await this.#runUntil(this.#nowMs + patienceMs, isRaised);
-    demand(isDone, 'liveness: the level of the commands is not raised');
+    demand(isDone, 'liveness: the feature level did not rise after the upgrade');
     this.#marks.note('level raised');
   }
 
@@ -353,7 +359,7 @@ export class World {
     if (neighbour === undefined) return;
     const patienceMs = 20 * this.#options.timings.electionTimeoutMs;
     const isWell = await this.#runUntil(this.#nowMs + patienceMs, () => neighbour.isWell);
-    demand(isWell, 'liveness: the other cluster does not serve');
+    demand(isWell, 'liveness: the foreign cluster has no working leader');
     neighbour.check(this.#servers);
   }
 
@@ -361,7 +367,7 @@ export class World {
     const isTold = (): boolean => this.#watchers.every(watcher => watcher.isTold);
     const patienceMs = 20 * this.#options.timings.electionTimeoutMs;
     const isDone = await this.#runUntil(this.#nowMs + patienceMs, isTold);
-    demand(isDone, 'liveness: a watcher is not told what has happened');
+    demand(isDone, 'liveness: a watcher did not receive all committed changes');
   }
 
   async #demandConvergence(): Promise<void> {
@@ -384,11 +390,11 @@ export class World {
     const steps = 60 + 40 * (this.#areMembersChanging ? Math.max(1, this.#options.spareCount) : 0);
     const patienceMs = steps * timings.electionTimeoutMs + 10 * clients.timeoutMs;
     const hasConverged = await this.#runUntil(this.#nowMs + patienceMs, isSame);
-    demand(hasConverged, 'liveness: a healthy cluster leaves a server behind');
+    demand(hasConverged, 'liveness: the servers did not converge after all faults were repaired');
   }
 }
 
-/** `2.5: n0 n1 (n2) -n3`: a server in brackets does not vote, one with a minus is leaving. */
+/** Formats a configuration as `2.5: n0 n1 (n2) -n3`, where n2 is a learner and n3 is leaving. */
 function configText(config: Config | undefined): string {
   if (config === undefined) return 'none';
   const members = config.members.map(({ id, isVoter, isLeaving }) => {

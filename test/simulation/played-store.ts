@@ -12,16 +12,16 @@ type Record = { value: string; revision: number; lease: number; endsAtMs?: numbe
 const names = ['a', 'b', 'c', 'd'] as const;
 const ttlMs = 120;
 
-/** A store of one thread, in which things happen one after the other: as simple as can be. */
+/** A minimal sequential store, used to generate linearizable histories. */
 class PlayedStore {
   revision = 0;
   readonly keys = new Map<string, Record>();
   readonly leases = new Map<number, { endsAtMs: number }>();
-  /** By revision. */
+  /** All rows at each revision. */
   readonly past: StoreRow[][] = [];
   #token = 0;
 
-  /** Those whose time is over end together, at one revision. */
+  /** Expires all due leases and keys in a single revision. */
   expire(nowMs: number): void {
     const over = [...this.leases].filter(([, { endsAtMs }]) => endsAtMs <= nowMs);
     for (const [lease] of over) this.leases.delete(lease);
@@ -80,7 +80,9 @@ class PlayedStore {
 
 export const everything: StoreRange = { start: 'a', end: 'z' };
 
-/** What clients of a real store see: each operation happens between its call and its answer. */
+/**
+ * Generates a linearizable history, in which each operation takes effect between call and return.
+ */
 export function playedHistory(seed: number, length: number): Timed<StoreOperation>[] {
   const random = new Random(mix(seed, 92));
   const store = new PlayedStore();
@@ -88,7 +90,7 @@ export function playedHistory(seed: number, length: number): Timed<StoreOperatio
   const known: number[] = [];
   for (let place = 0; place < length; place += 1) {
     const happensAt = 10 * place + 5;
-    // It may end later than it could, and does so before whatever comes next.
+    // Leases may expire late, so run expiry before only some of the operations.
     if (random.chance(0.5)) store.expire(happensAt);
     const calledAt = happensAt - random.below(30) - 1;
     const returnedAt = random.chance(0.05) ? undefined : happensAt + 1 + random.below(30);

@@ -7,7 +7,9 @@ import { createTotals } from '../../src/simulation/totals.ts';
 const seedCount = 2000;
 const serviceSeedCount = 60;
 
-/** Services take long, and run in seeds of their own, behind the others. */
+/**
+ * Returns the first seeds with the services workload, which is slow and only used above seed 2000.
+ */
 function seedsWithServices(): readonly number[] {
   const seeds: number[] = [];
   for (let seed = seedCount + 1; seeds.length < serviceSeedCount; seed += 1) {
@@ -16,44 +18,44 @@ function seedsWithServices(): readonly number[] {
   return seeds;
 }
 
-/** Seeds that once failed; each has shown a bug of the protocol, or of the simulator itself. */
+/** Seeds that exposed a bug in the protocol or in the simulator. */
 const onceFailed = [
-  1212, // a stream over a network that overtakes was opened anew for every message
-  1245, // as above, after a restart
-  1718, // a founder that came back with another disk was not believed
-  1794, // a founder that lost its disk before the others had joined counted as lost for good
-  1837, // over slow links, the search for the common entry took longer than a source may stall
-  3486, // the disk that was lost was counted
-  10_361, // gaps in a stream filled the way of the next stream
-  727, // the operator threw a disk away, and had another server removed at the same moment
-  2060, // as above
-  40_631, // as above, with a removal that waited
-  62_460, // votes over a chain of slow links took longer than any candidate waited for them
-  3_007_040, // one that had left and was started again asked for ever whether it is needed
-  63_424, // the judge of the keys gave up too early
-  157, // a hundred reads ended together, and the judge of the keys gave up
-  3, // a monotonic clock below nothing was refused as implausible
-  67, // an answer was judged when it arrived, not when it was given
-  1_006_063, // a late winner of an old term was blamed for a server that had left since (I13)
-  35_470, // what clients had heaped up over slow links took longer to work off than the judge waited
-  25_107, // a client asked for a session again and again, and nobody else was served any more
-  41_684, // a server left as soon as it heard of a configuration without it
-  835, // whoever asked again for jobs was told of some that the next worker was about to get
-  972, // as above
-  2347, // a newcomer with an older program was taken to know what the founders knew
-  2236, // a newer command was on its way while a newcomer with an older program was let in
-  2955, // a follower went round among its sources, and waited for none of them long enough
-  6691, // as above: its log had diverged, and every round trip was longer than a heartbeat
-  3288, // four of seven, linked as a chain and all needed, took their support from each other for ever
-  1064, // patient workers used up their leases, and a job came to rest too late
-  9205, // a worker's last word, whose answers were lost, was repeated while silence was demanded
-  10_130, // a leader that replayed its log took the cluster for new, and outran an older member
-  19_769, // a second removal made a server forget the first, and take that for a loss of its log
-  20_706, // a worker's receipt was lost with its connection, and the leader took its job away
-  510_934, // clients got past the door with commands that the cluster did not know yet
+  1212, // With message reordering, the replication stream was reopened for every message.
+  1245, // Same bug as seed 1212, after a restart.
+  1718, // A bootstrap server that returned with a new disk was rejected.
+  1794, // A server wiped during bootstrap was counted as permanently lost.
+  1837, // On slow links, finding the common log prefix exceeded the sync source timeout.
+  3486, // A lost disk was counted towards the majority.
+  10_361, // Messages from a replication stream with gaps congested the next stream.
+  727, // The operator wiped one server while removing another.
+  2060, // Same bug as seed 727.
+  40_631, // Same bug as seed 727, with a queued removal.
+  62_460, // Votes relayed over slow links always arrived after the election timeout.
+  3_007_040, // A removed server that was restarted never finished leaving.
+  63_424, // The linearizability checker reached its step limit too early.
+  157, // A hundred overlapping reads exhausted the linearizability checker.
+  3, // A negative monotonic clock value failed the bounds check.
+  67, // A response was checked as of its arrival instead of when it was sent.
+  1_006_063, // The I13 check wrongly flagged a late winner of an old term.
+  35_470, // The liveness timeout did not allow for the write backlog on slow links.
+  25_107, // A client that kept opening sessions starved the other clients.
+  41_684, // A server stopped as soon as it saw a configuration that excluded it.
+  835, // A retried claim returned jobs that were being reassigned to another worker.
+  972, // Same bug as seed 835.
+  2347, // A new member with an older version was assumed to support the feature level.
+  2236, // A member with an older version joined while a newer command was in flight.
+  2955, // A follower kept switching sync sources before any could respond.
+  6691, // Like seed 2955, with a diverged log and round trips longer than a heartbeat.
+  3288, // Pre-vote livelocked when four of seven servers were connected in a chain.
+  1064, // Slow workers kept losing their leases, so a job missed the liveness deadline.
+  9205, // A settle request was retried during the check that idle workers write nothing.
+  10_130, // A leader replaying its log raised the feature level as if the cluster were new.
+  19_769, // A second removal made a server forget the first and assume log loss.
+  20_706, // The leader released a delivered job because the worker's ack was lost.
+  510_934, // Commands above the cluster's feature level bypassed admission control.
 ];
 
-/** Situations that a run must have met, or it proves little. */
+/** Coverage counters that must each reach 10, to show that the seeds exercise these situations. */
 const mustHaveMet = [
   'bounded read',
   'local read',
@@ -142,9 +144,9 @@ const mustHaveMet = [
 ];
 
 test.serial(
-  'two thousand seeds of misfortune violate nothing, and the cluster recovers from each',
+  'safety and liveness hold for 2,000 simulation seeds with injected faults',
   async t => {
-    // It gets only the CPU that the end-to-end tests leave.
+    // The timeout is long because this test shares the CPU with the end-to-end tests.
     t.timeout(2_400_000);
     const totals = createTotals();
     const startedAt = performance.now();
@@ -153,7 +155,7 @@ test.serial(
       [...seedsFrom({ from: 1, count: seedCount }), ...seedsWithServices()],
       (seed, outcome) => {
         if (outcome.type === 'passed') totals.add(outcome.report);
-        else failed.push(`${outcome.violation}; again with: npm run simulate -- --seed ${seed}`);
+        else failed.push(`${outcome.violation}; replay: npm run simulate -- --seed ${seed}`);
         return true;
       },
     );
@@ -168,12 +170,12 @@ test.serial(
     );
     for (const [name, count] of totals.marks.sorted()) t.log(`${count} ${name}`);
     t.true(totals.events >= 10_000_000, `${totals.events} events`);
-    for (const name of mustHaveMet) t.true(totals.marks.count(name) >= 10, `${name} was not met`);
+    for (const name of mustHaveMet) t.true(totals.marks.count(name) >= 10, `coverage counter "${name}" is below 10`);
   },
 );
 
 for (const seed of onceFailed) {
-  test.serial(`seed ${seed}, which once failed, passes`, async t => {
+  test.serial(`regression seed ${seed} passes`, async t => {
     t.is((await runSeed(seed)).type, 'passed');
   });
 }

@@ -8,7 +8,7 @@ test.serial('the first 40 simulation seeds violate no invariant', async t => {
   }
 });
 
-test.serial('a seed is the same run every time', async t => {
+test.serial('running the same seed twice produces the same trace', async t => {
   const trace = async (seed: number): Promise<string[]> => {
     const lines: string[] = [];
     await runSeed(seed, undefined, line => lines.push(line));

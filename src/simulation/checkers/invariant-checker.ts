@@ -28,7 +28,7 @@ import { itemsText } from '../models/model-log.ts';
 import { type DurableState, demandDurable } from './durability-checker.ts';
 import { Chronicle } from './state-checker.ts';
 
-/** What the oracle may look at: more than any server can see. */
+/** A server's internal state, exposed to the invariant checker. */
 export type Witness = DurableState & {
   readonly id: NodeId;
   /** Undefined while the server is down. */
@@ -39,7 +39,7 @@ export type Witness = DurableState & {
   entryAt(index: number): Entry | undefined;
 };
 
-/** Where a client was told that its batch stands. */
+/** The journal range and log position with which a batch was acknowledged to a client. */
 export type Placement = {
   readonly batchId: string;
   readonly first: number;
@@ -52,29 +52,29 @@ type Place = { readonly term: number; readonly index: number };
 
 type Origin = { readonly entry: Entry; readonly previousTerm: number; readonly atMs: number };
 
-/** Whoever gets one of several entries that share their memory copies it. */
+/** Compares entries by value, because a receiver copies payloads that share a buffer. */
 const isCopy = (a: Entry, b: Entry): boolean =>
   a === b ||
   (a.kind === b.kind && a.wallMs === b.wallMs && Buffer.compare(a.payload, b.payload) === 0);
 
 /**
- * Knows everything that has happened, and demands that it fits together: the invariants of
- * protocol.md.
+ * Observes every step of every server and checks the cluster-wide invariants in
+ * docs/internals/protocol.md.
  */
 export class Oracle {
   readonly #leaders = new Map<number, NodeId>();
   readonly #votes = new Map<string, NodeId>();
   readonly #origins = new Map<string, Origin>();
-  /** The entry that is committed at each index, for ever. */
+  /** The committed log, never compacted. Element 0 is the entry at index 1. */
   readonly #committed: Entry[] = [];
   #lastCommitted: Position = noPosition;
   readonly #landmarks = new Map<NodeId, { life: number; landmarks: Landmarks }>();
   readonly #checkedCommit = new Map<NodeId, { life: number; index: number }>();
-  /** Whose votes counted when the entry at each index was committed. */
+  /** The voters at the time each entry was committed, by log index. */
   readonly #votersOf: (readonly Member[])[] = [];
   readonly #configs = new Map<string, string>();
   readonly #seenConfigs = new WeakSet<Config>();
-  /** Directories that nobody may count on, with the configuration that did without them. */
+  /** Data directories of removed members, each with the configuration that excluded it. */
   readonly #departed = new Map<DirectoryId, ConfigId>();
   #lastAckedSeq = 0;
   #witnesses: readonly Witness[] = [];
@@ -98,12 +98,12 @@ export class Oracle {
     return this.#lastAckedSeq;
   }
 
-  /** All servers, for what must be true of a majority of disks. */
+  /** Registers the servers whose disks the majority checks inspect. */
   watch(witnesses: readonly Witness[]): void {
     this.#witnesses = witnesses;
   }
 
-  /** After every step of a server. */
+  /** Checks the invariants after a server has processed an event. */
   stepped(witness: Witness): void {
     const { replica, id, life } = witness;
     if (replica === undefined) return;
@@ -126,17 +126,17 @@ export class Oracle {
     this.#checkCommit(witness, replica);
   }
 
-  /** A configuration is made once, by one leader: whoever names it means the same. */
+  /** Checks that a configuration ID always denotes the same members (I12). */
   #checkConfig(config: Config): void {
     if (this.#seenConfigs.has(config)) return;
     this.#seenConfigs.add(config);
     const { id, members } = config;
-    // A founder that loses its disk before anybody has joined it founds again.
+    // Term 0 is exempt: a server that loses its disk before any peer has joined bootstraps again.
     if (id.term === 0) return;
     const key = `${id.term} ${id.version}`;
     const known = this.#configs.get(key);
     const text = JSON.stringify(members);
-    demand(known === undefined || known === text, `I12: there are two configurations ${key}`);
+    demand(known === undefined || known === text, `I12: two different configurations have the ID ${key}`);
     this.#configs.set(key, text);
   }
 
@@ -149,34 +149,38 @@ export class Oracle {
     );
     this.#leaders.set(term, identity.id);
     const isComplete = holds(replica.log, this.#lastCommitted) || this.#lastCommitted.term >= term;
-    demand(isComplete, `I5: ${identity.id} leads term ${term} without what was committed`);
+    demand(isComplete, `I5: ${identity.id} leads term ${term} but lacks a committed entry`);
     const gone = votersOf(config).find(({ directoryId }) => {
       const left = directoryId === undefined ? undefined : this.#departed.get(directoryId);
-      // Who wins an older term belatedly commits nothing: a majority lives in a later one.
+      // A late winner of an older term cannot commit, because a majority is already in a later
+      // term.
       return left !== undefined && term >= left.term;
     });
     demand(
       gone === undefined,
-      `I13: ${identity.id} leads term ${term} with ${gone?.id}, which left`,
+      `I13: ${identity.id} leads term ${term} with removed server ${gone?.id} as a voter`,
     );
   }
 
-  /** It has left, and has taken over a later configuration that counts on it again. */
+  /** Clears the removal record once the server adopts a later configuration that includes it. */
   #noteReturn({ id, directoryId }: Witness, config: Config): void {
     const left = this.#departed.get(directoryId);
     const isBack = left !== undefined && compareConfigIds(config.id, left) > 0;
     if (isBack && isMember(config, { id, directoryId })) this.#departed.delete(directoryId);
   }
 
-  /** A server goes: nobody counts on it until it is back, so its disk may be thrown away. */
+  /**
+   * Records that a removed server has stopped. Its disk may now be discarded, so a majority of the
+   * remaining voters must have its committed entries (I13).
+   */
   departed({ id, directoryId }: Witness, { config, log }: Replica): void {
-    assert(config !== undefined, 'only a member leaves');
+    assert(config !== undefined, 'a removed server must have a configuration');
     this.#departed.set(directoryId, config.id);
     let index = Math.min(log.lastIndex, this.committedCount);
     for (; index > log.base.index; index -= 1) {
       const entry = this.#committed[index - 1];
       if (entry === undefined || !holds(log, entry)) continue;
-      this.#demandDisks(votersOf(config), entry, `I13: ${id} left with`);
+      this.#demandDisks(votersOf(config), entry, `I13: after the removal of ${id},`);
       return;
     }
   }
@@ -186,10 +190,10 @@ export class Oracle {
     let index = checked?.life === witness.life ? checked.index : 0;
     while (index < replica.commit.index) {
       index += 1;
-      // What came in a snapshot was committed, and compared, elsewhere.
+      // Entries covered by a snapshot were checked when another server committed them.
       if (index <= replica.log.base.index) continue;
       const entry = witness.entryAt(index);
-      demand(entry !== undefined, `${witness.id} committed ${index}, which it does not hold`);
+      demand(entry !== undefined, `${witness.id} committed entry ${index}, which is not in its log`);
       const known = this.#committed[index - 1];
       if (known === undefined) {
         this.#committed.push(entry);
@@ -207,7 +211,7 @@ export class Oracle {
     this.#checkedCommit.set(witness.id, { life: witness.life, index });
   }
 
-  /** Two logs that have an entry of one term at one index are the same up to there. */
+  /** Checks Log Matching (I2): logs that share an index and term are identical up to that entry. */
   appended(witness: Witness, replica: Replica, entries: readonly Entry[]): void {
     for (const entry of entries) {
       const key = `${entry.term} ${entry.index}`;
@@ -218,11 +222,11 @@ export class Oracle {
         continue;
       }
       const isSame = isCopy(origin.entry, entry) && origin.previousTerm === previousTerm;
-      demand(isSame, `I2: ${witness.id} has another entry ${entry.index} of term ${entry.term}`);
+      demand(isSame, `I2: entry ${entry.index} of term ${entry.term} differs on ${witness.id}`);
     }
   }
 
-  /** What a server says of itself: it must be on its disk, and no vote may change. */
+  /** Checks that the state a server gossips is durable and that it votes once per term (I10). */
   said(witness: Witness, fact: Fact): void {
     demandDurable(witness, fact);
     const { owner, term, vote } = fact;
@@ -233,17 +237,17 @@ export class Oracle {
     this.#votes.set(key, vote);
   }
 
-  /** All servers draw the conclusions that the models draw from the entry. */
+  /** Checks that applying an entry gave the same results as in the reference models (I6). */
   applied(id: NodeId, index: number, items: readonly AppliedItem[]): void {
     const right = this.chronicle.outcomesAt(index);
     const text = itemsText(items);
     demand(right !== undefined, `${id} applies entry ${index}, which is not committed`);
-    demand(text === right, `I6: ${id} makes of entry ${index} ${text}, not ${right}`);
+    demand(text === right, `I6: applying entry ${index} on ${id} returned ${text}, expected ${right}`);
   }
 
   /**
-   * A majority of the disks that voted when it was committed holds the entry, not counting those
-   * that were lost since.
+   * Asserts that the entry is durable on a majority of the voters that committed it. Each disk lost
+   * since then lowers the required count by one.
    */
   #demandMajority(place: Place, what: string): void {
     this.#demandDisks(this.#votersOf[place.index] ?? [], place, what);
@@ -260,26 +264,26 @@ export class Oracle {
     const holders = disks.filter(disk => disk.holdsDurably({ term, index } as Position));
     demand(
       holders.length >= majority,
-      `${what} entry ${index} on ${holders.length} of ${majority} disks`,
+      `${what} entry ${index} is on ${holders.length} disks, expected at least ${majority}`,
     );
   }
 
-  /** A client was told that its batch is safe. */
+  /** Records an acknowledged batch and checks that it is durable on a majority (I9). */
   acknowledged(placement: Placement): void {
     this.#demandMajority(placement, 'I9: acknowledged:');
     const known = this.acked.get(placement.batchId);
     const isSame = known === undefined || known.first === placement.first;
-    demand(isSame, `I9: the batch ${placement.batchId} was acknowledged at two places`);
+    demand(isSame, `I9: batch ${placement.batchId} was acknowledged at two journal offsets`);
     this.acked.set(placement.batchId, placement);
     this.#lastAckedSeq = Math.max(this.#lastAckedSeq, placement.last);
   }
 
-  /** A linearizable read shows everything that was acknowledged before it began. */
+  /** Checks that a linearizable read includes every write acknowledged before it began. */
   read(lastSeq: number, ackedBefore: number): void {
-    demand(lastSeq >= ackedBefore, `a read shows ${lastSeq} entries after ${ackedBefore} acks`);
+    demand(lastSeq >= ackedBefore, `stale read: saw ${lastSeq} journal entries after ${ackedBefore} were acknowledged`);
   }
 
-  /** Every acknowledged batch stands in the journal where the client was told. */
+  /** Checks that every acknowledged batch is in the journal at the acknowledged offset (I9). */
   checkJournal(): void {
     for (const [batchId, placement] of this.acked) {
       const found = this.chronicle.batch(batchId);

@@ -2,27 +2,29 @@ import { demand } from '../core/failure.ts';
 import { grantedIn, type LeaseData, readDeadlines } from '../models/leases-model.ts';
 import type { ModelStep } from '../models/model-log.ts';
 
-/** Durations are whole milliseconds, and clocks are read one after the other. */
+/** Tolerance for durations rounded to milliseconds and for consecutive clock readings. */
 const roundingMs = 3;
 
 type Counted = { readonly renewals: number; mayEndAtMs: number };
 type Ended = { readonly renewals: number; readonly atMs: number };
 
 /**
- * Judges by true time when leases end: never before their time is over by any clock, counted from
- * their grant, their last renewal, or the last keep-alive that was answered, whichever is latest.
+ * Checks that no lease expires early, even on the fastest clock. The TTL counts from the latest of
+ * the grant, the last renewal and the last acknowledged keep-alive.
  */
 export class TimeJudge {
   readonly #clockDrift: number;
   readonly #counted = new Map<number, Counted>();
-  /** Those whose end a leader has proposed. */
+  /** Leases that a leader has expired. */
   readonly #ended = new Map<number, Ended>();
 
   constructor(clockDrift: number) {
     this.#clockDrift = clockDrift;
   }
 
-  /** A transaction has passed, whose entry its leader appended at this time. */
+  /**
+   * Checks the lease changes of a transaction whose entry the leader appended at `appendedAtMs`.
+   */
   passed({ isOfLeader, before, after }: ModelStep, appendedAtMs: number): void {
     const was = grantedIn(before);
     const is = grantedIn(after);
@@ -35,7 +37,7 @@ export class TimeJudge {
       if (is.has(lease) || !isOfLeader) continue;
       const { mayEndAtMs } = this.#counted.get(lease) ?? { mayEndAtMs: Number.POSITIVE_INFINITY };
       const earlyMs = mayEndAtMs - appendedAtMs;
-      demand(earlyMs <= 0, `the lease ${lease} ends ${earlyMs} ms too early`);
+      demand(earlyMs <= 0, `lease ${lease} expired ${earlyMs} ms too early`);
       this.#ended.set(lease, { renewals, atMs: appendedAtMs });
     }
     this.#checkDeadlines(after, appendedAtMs);
@@ -50,24 +52,24 @@ export class TimeJudge {
     }
   }
 
-  /** A holder was told that its lease has its full time from the moment of its request on. */
+  /** Records an acknowledged keep-alive, which guarantees a full TTL from `fromMs`. */
   keptAlive(lease: number, { ttlMs, renewals }: LeaseData, fromMs: number): void {
     const mayEndAtMs = this.#endOf(fromMs, ttlMs);
     const ended = this.#ended.get(lease);
     const isPast = ended === undefined || ended.renewals !== renewals || ended.atMs >= mayEndAtMs;
     const earlyMs = mayEndAtMs - (ended?.atMs ?? mayEndAtMs);
-    demand(isPast, `the lease ${lease} was kept alive, and ends ${earlyMs} ms too early`);
+    demand(isPast, `lease ${lease} expired ${earlyMs} ms too early after a keep-alive`);
     const counted = this.#counted.get(lease);
     if (counted?.renewals !== renewals) return;
     counted.mayEndAtMs = Math.max(counted.mayEndAtMs, mayEndAtMs);
   }
 
-  /** When it may end, as far as its holder knows by now. */
+  /** Returns the earliest time at which the lease may expire, given the keep-alives so far. */
   mayEndAtMs(lease: number): number {
     return this.#counted.get(lease)?.mayEndAtMs ?? 0;
   }
 
-  /** A fast clock counts so much true time as the whole of a duration. */
+  /** Returns when a TTL that starts at `fromMs` elapses on the fastest allowed clock. */
   #endOf(fromMs: number, ttlMs: number): number {
     return fromMs + ttlMs / (1 + this.#clockDrift) - roundingMs;
   }

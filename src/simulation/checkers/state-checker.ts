@@ -15,7 +15,7 @@ import { JobJudge } from './job-checker.ts';
 import { wrongTable } from './job-table-checker.ts';
 import { TimeJudge } from './lease-checker.ts';
 
-/** A machine's sleep that is shorter than this may go unnoticed. */
+/** A server may fail to detect a system suspend shorter than this. */
 const noticeMs = 15;
 
 /** The value of one key after one revision; undefined when the key was deleted. */
@@ -25,17 +25,17 @@ export type ToldChange = {
   readonly value: string | undefined;
 };
 
-/** What a server has shown to a reader, and the log entry up to which it had applied. */
+/** The result of a read, with the server's applied index at that time. */
 export type Shown = {
   readonly key: ByteString;
   readonly value: ByteString | undefined;
   readonly index: number;
   readonly lastSeq: number;
-  /** The server, and which of its boots. */
+  /** Identifies the server and its incarnation. */
   readonly by: string;
 };
 
-/** What a read of the past has found under one key, and the last entry applied there then. */
+/** The result of reading a key at an old revision, with the server's applied index at that time. */
 export type ShownPast = {
   readonly key: ByteString;
   readonly revision: number;
@@ -44,32 +44,32 @@ export type ShownPast = {
   readonly items: readonly object[];
 };
 
-/** What a holder was told of its leases. */
+/** A keep-alive response received by a lease holder. */
 export type AnsweredKeepAlive = {
   readonly leases: readonly { readonly lease: number; readonly ttlMs: number }[];
   readonly index: number;
-  /** When its request arrived. */
+  /** The time at which the request reached the server. */
   readonly fromMs: number;
-  /** The earliest moment at which one of them may end, as far as the holder knew then. */
+  /** The earliest time at which any of the leases could expire, as of the request. */
   readonly mayEndAtMs: number;
 };
 
 /**
- * The history of the log, as the models tell it: they apply what is committed, and are never
- * restarted, paused or given a snapshot. Whatever a server shows must be found in it.
+ * Applies committed entries to the reference models and checks server responses against the
+ * resulting history. The models never restart, pause or load a snapshot.
  */
 export class Chronicle {
   readonly #log = new ModelLog();
   readonly #changes: ToldChange[] = [];
-  /** By index: what every server must make of the entry. */
+  /** The expected apply results, serialized, by log index. */
   readonly #applied: string[] = [];
-  /** By revision: the keys then. */
+  /** The key-value state at each revision. */
   readonly #past: ReadonlyMap<string, KeyData>[] = [new Map()];
-  /** By index: when it was committed. */
+  /** The commit time of each entry, by log index. */
   readonly #committedAtMs: number[] = [];
-  /** The newest entry that each boot of a server has shown. */
+  /** The highest applied index that each server incarnation has exposed to a reader. */
   readonly #shownBy = new Map<string, number>();
-  /** What was posted, in order; and the batches, by their ids. */
+  /** All journal entries, in order. */
   readonly #objects: string[] = [];
   readonly #times: TimeJudge;
   readonly jobs: JobJudge;
@@ -79,10 +79,10 @@ export class Chronicle {
     this.jobs = new JobJudge(clockDrift);
   }
 
-  /** The states of all models behind the newest entry. */
+  /** The state of all reference models after the last committed entry. */
   get newest(): ModelDraft {
     const newest = this.#log.at();
-    demand(newest !== undefined, 'there is always a newest state');
+    demand(newest !== undefined, 'the reference models must have a current state');
     return newest;
   }
 
@@ -90,7 +90,7 @@ export class Chronicle {
     return this.#log.level;
   }
 
-  /** Entries come in the order of the log; times are true ones. */
+  /** Applies a committed entry. Must be called in log order, with drift-free times. */
   committed(entry: Entry, appendedAtMs: number, committedAtMs: number): void {
     const { applied, steps } = this.#log.apply(entry);
     this.#applied[entry.index] = itemsText(applied);
@@ -116,48 +116,49 @@ export class Chronicle {
     }
   }
 
-  /** What every server must make of the entry. */
+  /** Returns the serialized results that applying the entry must produce on every server. */
   outcomesAt(index: number): string | undefined {
     return this.#applied[index];
   }
 
-  /** The place of a batch in the journal, as of the newest entry. */
+  /** Returns the first and last journal sequence numbers of a committed batch. */
   batch(batchId: string): { readonly first: number; readonly last: number } | undefined {
     return journalDataOf(this.newest).batches.get(batchId);
   }
 
-  /** The newest entry that this boot of a server has shown so far. */
+  /** Returns the highest applied index that a server incarnation has exposed to a reader. */
   shownBy(by: string): number {
     return this.#shownBy.get(by) ?? 0;
   }
 
   /**
-   * A read shows one moment of the history, and no earlier one than had been shown when the read
-   * began. (Concurrent reads may be delayed on their way, and arrive in another order.)
+   * Checks that a read matches the model at its applied index, and that this index is at least the
+   * highest one the server had exposed when the read began. Concurrent reads may finish in any
+   * order.
    */
   judgeRead(shown: Shown, shownBefore: number): void {
     const then = this.#shown(shown, shownBefore);
     const value = keysDataOf(then).keys.get(shown.key)?.value;
     demand(
       shown.value === value,
-      `a read of ${shown.key} behind entry ${shown.index} shows ${shown.value}, not ${value}`,
+      `reading ${shown.key} at index ${shown.index} returned ${shown.value}, expected ${value}`,
     );
     const { lastSeq } = journalDataOf(then);
     demand(
       shown.lastSeq === lastSeq,
-      `a read behind entry ${shown.index} shows ${shown.lastSeq} objects of ${lastSeq}`,
+      `a read at index ${shown.index} saw ${shown.lastSeq} journal entries, expected ${lastSeq}`,
     );
   }
 
   #shown({ index, by }: Pick<Shown, 'index' | 'by'>, shownBefore: number): ModelDraft {
-    demand(index >= shownBefore, `${by} shows entry ${index} after ${shownBefore}`);
+    demand(index >= shownBefore, `${by} served a read at index ${index}, expected at least ${shownBefore}`);
     this.#shownBy.set(by, Math.max(index, this.shownBy(by)));
     const then = this.#log.at(index);
-    demand(then !== undefined, `a read shows entry ${index}, which was never committed`);
+    demand(then !== undefined, `a read was served at uncommitted index ${index}`);
     return then;
   }
 
-  /** The answer to any query is the one that the model gives at that moment. */
+  /** Checks that a query result equals the model's result at the same log index. */
   judgeAnswer(
     name: string,
     query: object,
@@ -167,35 +168,39 @@ export class Chronicle {
     const then = this.#shown(shown, shownBefore);
     const right = canonical(withoutTimes(answerOf(then, name, query)));
     const told = canonical(withoutTimes(shown.answer));
-    const asked = `${name} ${JSON.stringify(query)} behind entry ${shown.index}`;
-    demand(told === right, `${asked} is answered by ${told}, not ${right}`);
+    const asked = `${name} ${JSON.stringify(query)} at index ${shown.index}`;
+    demand(told === right, `${asked} returned ${told}, expected ${right}`);
   }
 
-  /** The jobs of a server are what the log has made of them so far. */
+  /** Checks a server's job table against the model at the same log index. */
   judgeJobs(by: string, table: JobTable, index: number): void {
     const then = this.#log.at(index);
     demand(then !== undefined, `${by} has applied entry ${index}, which was never committed`);
     const wrong = wrongTable(table, then);
-    demand(wrong === undefined, `${by} has wrong jobs behind entry ${index}: ${wrong}`);
+    demand(wrong === undefined, `the job table of ${by} is wrong at index ${index}: ${wrong}`);
   }
 
-  /** A read of the past shows what was there then, or says that this is no longer kept. */
+  /**
+   * Checks a historical read, which must be rejected if the revision is compacted or in the future.
+   */
   judgePast({ key, revision, index, refused, items }: ShownPast): void {
     const then = this.#log.at(index);
-    demand(then !== undefined, `a read shows entry ${index}, which was never committed`);
+    demand(then !== undefined, `a read was served at uncommitted index ${index}`);
     const { oldest, revision: newest } = keysDataOf(then);
     const kept = revision < oldest ? 'forgotten' : revision > newest ? 'future' : undefined;
-    const asked = `a read of ${key} as of revision ${revision}, behind entry ${index}`;
-    demand(refused === kept, `${asked} is refused: ${refused}, and should be: ${kept}`);
+    const asked = `reading ${key} at revision ${revision} (applied index ${index})`;
+    demand(refused === kept, `${asked} had rejection reason ${refused}, expected ${kept}`);
     if (kept !== undefined) return;
     const bounds = { start: key, end: `${key}\0` };
     const rows = rowsIn(this.#past[revision] ?? new Map(), bounds);
     const right = canonical(withoutTimes(rows.map(row => itemOf(row, true))));
     const told = canonical(withoutTimes(items));
-    demand(told === right, `${asked} shows ${told}, not ${right}`);
+    demand(told === right, `${asked} returned ${told}, expected ${right}`);
   }
 
-  /** A bounded read shows everything that was committed before its age, by any clock (B1). */
+  /**
+   * Checks that a bounded-staleness read misses no commit older than its reported staleness (B1).
+   */
   judgeAge(
     { index }: Pick<Shown, 'index'>,
     { staleMs }: Warrant,
@@ -203,36 +208,40 @@ export class Chronicle {
     nowMs: number,
   ): void {
     const ageMs = staleMs ?? Number.POSITIVE_INFINITY;
-    demand(ageMs <= maxStalenessMs, `B1: a read is ${ageMs} ms old, not ${maxStalenessMs}`);
+    demand(ageMs <= maxStalenessMs, `B1: a read is ${ageMs} ms stale; the limit is ${maxStalenessMs} ms`);
     const missedAtMs = this.#committedAtMs[index + 1];
     const isCurrent = missedAtMs === undefined || missedAtMs > nowMs - ageMs - noticeMs;
     demand(
       isCurrent,
-      `B1: a read that says it is ${ageMs} ms old misses entry ${index + 1}, ` +
-        `committed ${nowMs - (missedAtMs ?? 0)} ms ago`,
+      `B1: a read that reports ${ageMs} ms of staleness misses entry ${index + 1}, ` + `committed ${nowMs - (missedAtMs ?? 0)} ms ago`,
     );
   }
 
-  /** A holder may rely on what it is told: that its lease lives, and that it is over. */
+  /**
+   * Checks a keep-alive response: live leases get their full TTL, and none is reported expired
+   * early.
+   */
   judgeKeptAlive({ leases, index, fromMs, mayEndAtMs }: AnsweredKeepAlive, nowMs: number): void {
     const then = this.#log.at(index);
-    demand(then !== undefined, `a lease is kept alive behind entry ${index}, never committed`);
+    demand(then !== undefined, `a keep-alive was served at uncommitted index ${index}`);
     for (const { lease, ttlMs } of leases) {
       const known = grantedIn(then).get(lease);
       const isThere = ttlMs === 0 || ttlMs === known?.ttlMs;
-      demand(isThere, `the lease ${lease} is kept alive for ${ttlMs} ms, not ${known?.ttlMs}`);
+      demand(isThere, `lease ${lease} was kept alive for ${ttlMs} ms, expected ${known?.ttlMs}`);
       if (known === undefined) continue;
       if (ttlMs > 0) this.#times.keptAlive(lease, known, fromMs);
-      else demand(nowMs >= mayEndAtMs, `the lease ${lease} is said to be over too early`);
+      else demand(nowMs >= mayEndAtMs, `lease ${lease} was reported as expired too early`);
     }
   }
 
-  /** The earliest moment at which one of the leases may end. */
+  /** Returns the earliest time at which any of the leases may expire. */
   mayEndAtMs(leases: readonly number[]): number {
     return Math.min(...leases.map(lease => this.#times.mayEndAtMs(lease)));
   }
 
-  /** The next change that a watcher of a prefix must be told of, from a place in the history on. */
+  /**
+   * Returns the next change under `prefix`, starting at a history offset, and the offset after it.
+   */
   nextChange(prefix: string, place: number): { change: ToldChange; place: number } | undefined {
     for (let next = place; next < this.#changes.length; next += 1) {
       const change = this.#changes[next];
@@ -241,17 +250,17 @@ export class Chronicle {
     return undefined;
   }
 
-  /** Posted objects are shown as they were posted, under their numbers, without gap. */
+  /** Checks that journal entries have consecutive sequence numbers and the expected content. */
   judgeObjects(from: number, entries: readonly JournalEntry[]): void {
     for (const [place, { seq, data }] of entries.entries()) {
       const text = Buffer.from(data).toString();
       const posted = this.#objects[seq - 1];
-      demand(seq === from + place, `object ${seq} is shown in the place of ${from + place}`);
-      demand(text === posted, `object ${seq} is shown as ${text}, and is ${posted}`);
+      demand(seq === from + place, `got journal entry ${seq}, expected entry ${from + place}`);
+      demand(text === posted, `journal entry ${seq} is ${text}, expected ${posted}`);
     }
   }
 
-  /** The place in the history after all changes up to and including a revision. */
+  /** Returns the history offset of the first change after `revision`. */
   placeAfter(revision: number): number {
     return this.#changes.findLastIndex(change => change.revision <= revision) + 1;
   }

@@ -1,7 +1,7 @@
 import type { ArchivedBatch } from '../../formats/journal-batch.ts';
 import type { Archive } from '../../host/core/environment.ts';
 
-/** The archive's contract in memory: what was added whole is kept, for ever. */
+/** An in-memory journal archive with atomic appends and unlimited retention. */
 export class SimulatedArchive implements Archive {
   #batches: readonly ArchivedBatch[] = [];
   #throughIndex = 0;
@@ -29,12 +29,12 @@ export class SimulatedArchive implements Archive {
     return Promise.resolve();
   }
 
-  /** Nothing is ever lost. */
+  /** Always throws, because simulated faults must never lose unarchived entries. */
   skip(): Promise<void> {
-    throw new Error('the simulated log has lost what was not archived yet');
+    throw new Error('the simulated log lost entries that were not yet archived');
   }
 
-  /** Nothing is ever dropped. */
+  /** Does nothing, because this archive never deletes batches. */
   hold(): () => void {
     return () => undefined;
   }
@@ -43,14 +43,14 @@ export class SimulatedArchive implements Archive {
     for (const batch of this.#batches) if (batch.firstSeq + batch.count > from) yield batch;
   }
 
-  /** As it stands now; what is added later is not in it. */
+  /** Returns an independent copy of the current contents. */
   copy(): SimulatedArchive {
     const copy = new SimulatedArchive();
     copy.#keep(this.#batches, this.#throughIndex);
     return copy;
   }
 
-  /** Takes over from another server what it has beyond ours, up to an entry of the log. */
+  /** Copies the missing batches from another server's archive, up to `throughIndex`. */
   takeOver(other: SimulatedArchive, throughIndex: number): void {
     const isNews = ({ index, firstSeq }: ArchivedBatch): boolean =>
       firstSeq > this.lastSeq && index <= throughIndex;

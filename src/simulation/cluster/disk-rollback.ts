@@ -1,11 +1,12 @@
 import type { Surroundings } from './environment.ts';
 
-/** Within this many election timeouts, somebody who knows has told a server of its older disk. */
+/** A server must detect its rolled-back disk within this many election timeouts. */
 const findingTimeouts = 20;
 
 /**
- * Was the disk of a server put back from an older copy? Until it has heard so, it is a liar. Or can
- * its metadata not be read? Then it does not even start, and is given up in the same way.
+ * Tracks whether a server's data directory is unusable and must be replaced. After a rollback to an
+ * older copy, the server runs with stale state until its peers reveal the rollback. With corrupt
+ * metadata, it refuses to start.
  */
 export class DiskAge {
   readonly #owner: string;
@@ -17,7 +18,7 @@ export class DiskAge {
     this.#around = around;
   }
 
-  /** Of no use any more, known or not. */
+  /** Whether the directory is rolled back or corrupt, even if the server has not detected it. */
   get isOlder(): boolean {
     return this.#is !== 'newest';
   }
@@ -26,7 +27,7 @@ export class DiskAge {
     return this.#is === 'unknown';
   }
 
-  /** The server has said so, and has stopped. */
+  /** Whether the server has detected the problem and stopped. */
   get isFound(): boolean {
     return this.#is === 'found' || this.#is === 'refused';
   }
@@ -48,20 +49,22 @@ export class DiskAge {
     this.#is = 'newest';
   }
 
-  /** Those who know what it has forgotten are there, so that it must stop; each time anew. */
+  /**
+   * Requires the server to detect the rollback and halt after every start. Its peers are reachable.
+   */
   started(): void {
     if (!this.isOlder) return;
     this.#is = 'unknown';
     const { queue, now, options, fail } = this.#around;
     queue.push(now() + findingTimeouts * options.timings.electionTimeoutMs, () => {
-      if (this.isUnknown) fail(`${this.#owner} goes on with an older copy of its disk`);
+      if (this.isUnknown) fail(`${this.#owner} keeps running on a rolled-back data directory`);
     });
   }
 
   halted(reason: string): void {
     const { marks, fail } = this.#around;
     if (!this.isOlder) {
-      fail(`${this.#owner} halts: ${reason}`);
+      fail(`${this.#owner} halted unexpectedly: ${reason}`);
       return;
     }
     this.#is = 'found';

@@ -32,13 +32,13 @@ export type SimulatedSnapshot = {
 const contains = ({ base, entries }: LogContent, { term, index }: Position): boolean =>
   (entries[index - 1 - base.index]?.term ?? (index === base.index ? base.term : 0)) === term;
 
-/** What others may get of a disk, as long as its server runs. */
+/** The data that peers can fetch from a running server. */
 export type DiskContent = {
   readonly snapshot: SimulatedSnapshot | undefined;
   readonly archive: SimulatedArchive;
 };
 
-/** All that a data directory holds. */
+/** A complete copy of a data directory. */
 type DirectoryCopy = {
   readonly directoryId: DirectoryId;
   readonly incarnation: number;
@@ -47,7 +47,7 @@ type DirectoryCopy = {
   readonly archive: SimulatedArchive;
   readonly snapshot: SimulatedSnapshot | undefined;
 };
-/** So many boots a copy may be old. */
+/** The number of directory copies kept for rollback faults, one per server start. */
 const copiesMax = 2;
 
 const noFacts: DurableFacts = {
@@ -57,13 +57,13 @@ const noFacts: DurableFacts = {
   ...nothingRemembered,
 };
 
-/** What a server finds again after a crash, and how long its writes take. */
+/** Holds the state that survives a server crash and simulates write latency. */
 export class SimulatedDisk implements MetadataStore, DiskContent {
   directoryId: DirectoryId;
   incarnation = 0;
   log: LogContent = emptyLog;
   archive = new SimulatedArchive();
-  /** Multiplies the time that writes take. */
+  /** Multiplier for the write latency. */
   slowness = 1;
   wipeCount = 0;
   readonly #owner: NodeId;
@@ -73,7 +73,7 @@ export class SimulatedDisk implements MetadataStore, DiskContent {
   #busyUntilMs = 0;
   #snapshot: SimulatedSnapshot | undefined;
   #facts = noFacts;
-  /** Made before each boot, the newest one first. */
+  /** Copies of the directory taken before each start, newest first. */
   #copies: readonly DirectoryCopy[] = [];
 
   constructor(
@@ -141,7 +141,7 @@ export class SimulatedDisk implements MetadataStore, DiskContent {
     this.#facts = { ...this.#facts, ...patch };
   }
 
-  /** When a write that starts now is done: writes finish in their order. */
+  /** Schedules a write and returns its completion time. Writes complete in order. */
   finishesAt(nowMs: number): number {
     const { latencyMs, jitterMs } = this.#timing;
     const takesMs = (latencyMs + this.#random.next() * jitterMs) * this.slowness;
@@ -153,12 +153,14 @@ export class SimulatedDisk implements MetadataStore, DiskContent {
     return this.#snapshot;
   }
 
-  /** Where a server that starts from this disk begins to apply. */
+  /** The position after which a restarted server resumes applying entries. */
   get snapshotPosition(): Position {
     return this.#snapshot?.position ?? noPosition;
   }
 
-  /** A snapshot that came from elsewhere may be ahead of the log, which then begins behind it. */
+  /**
+   * Returns the log at startup, reset to the snapshot position if it does not contain that entry.
+   */
   recover(): LogContent {
     const { position } = this.#snapshot ?? {};
     if (position !== undefined && !contains(this.log, position)) {
@@ -171,7 +173,7 @@ export class SimulatedDisk implements MetadataStore, DiskContent {
     return position.index <= (this.#snapshot?.position.index ?? 0) || contains(log, position);
   }
 
-  /** The state that the newest snapshot holds, or an empty one, for a version of such a level. */
+  /** Restores the state from the snapshot, or creates an empty state if there is no snapshot. */
   load(knownLevel: number): ReplicatedState {
     const limits = { ...stateLimits, knownLevel };
     if (this.#snapshot === undefined) return createReplicatedState(limits);
@@ -180,17 +182,17 @@ export class SimulatedDisk implements MetadataStore, DiskContent {
     return builder.finish();
   }
 
-  /** A snapshot is whole: it takes the place of the one before. */
+  /** Saves a snapshot atomically. */
   save(position: Position, records: Iterable<Uint8Array>): void {
     this.keep({ position, records: Array.from(records, record => Uint8Array.from(record)) });
   }
 
-  /** An older one never takes the place of a newer one. */
+  /** Replaces the stored snapshot if the given one is newer. */
   keep(snapshot: SimulatedSnapshot): void {
     if (snapshot.position.index > (this.#snapshot?.position.index ?? 0)) this.#snapshot = snapshot;
   }
 
-  /** The server as it stands after a start from this disk. */
+  /** Creates the replica state that a server has after starting from this disk. */
   boot(
     listedServers: readonly NodeId[],
     { timings, limits }: SimulationOptions,
@@ -224,7 +226,9 @@ export class SimulatedDisk implements MetadataStore, DiskContent {
     });
   }
 
-  /** As the real log says it: of what lies before the first entry, only the snapshot knows. */
+  /**
+   * Mimics real log recovery, where only the snapshot has the term that precedes the first entry.
+   */
   #recovered(): RecoveredLog {
     const recovered = recoveredFrom(this.log);
     const [first] = this.log.entries;
@@ -233,18 +237,23 @@ export class SimulatedDisk implements MetadataStore, DiskContent {
     return { ...recovered, base: { term: first.term, index: first.index } };
   }
 
-  /** Files are gone or damaged: as the real storage says it, what is left, and that it is less. */
+  /**
+   * Simulates missing or corrupt log files: drops a log suffix and marks the server as recovering.
+   */
   loseLog(chance: number): void {
     const { base, entries } = this.log;
     const { index } = this.snapshotPosition;
-    // What is neither in the archive nor in the log would have to come from elsewhere.
+    // Keep entries that are not archived yet, or they would have to be fetched from a peer.
     const needed = this.archive.throughIndex < index ? index - base.index : 0;
     const kept = chance < 0.3 ? 0 : Math.floor(this.#random.next() * entries.length);
     this.log = { base, entries: entries.slice(0, Math.max(needed, kept)) };
     this.update({ isRecovering: true });
   }
 
-  /** The snapshot cannot be read: a log that was cut begins too late then, and is of no use. */
+  /**
+   * Simulates an unreadable snapshot. A compacted log is unusable without it and is dropped too.
+   * Returns whether there was a snapshot.
+   */
   loseSnapshot(): boolean {
     const isLost = this.#snapshot !== undefined;
     this.#snapshot = undefined;
@@ -255,7 +264,7 @@ export class SimulatedDisk implements MetadataStore, DiskContent {
     return isLost;
   }
 
-  /** Somebody copies the directory before the server starts. */
+  /** Saves a copy of the directory for a later rollback fault. */
   copy(): void {
     const { directoryId, incarnation, log } = this;
     const archive = this.archive.copy();
@@ -264,13 +273,13 @@ export class SimulatedDisk implements MetadataStore, DiskContent {
     this.#copies = [copy, ...this.#copies].slice(0, copiesMax);
   }
 
-  /** Is there a copy of this very directory, so many boots old, with a cluster in it? */
+  /** Returns whether a bootstrapped copy of this directory exists from `boots` starts ago. */
   hasCopy(boots: number): boolean {
     const copy = this.#copies[boots - 1];
     return copy?.directoryId === this.directoryId && copy.facts.config !== undefined;
   }
 
-  /** A start is counted before anything is said in it. */
+  /** Persists the next incarnation number. Must run before the server sends any message. */
   beginIncarnation(draw: number): void {
     this.incarnation = nextIncarnation(this.incarnation, draw);
   }
@@ -284,7 +293,7 @@ export class SimulatedDisk implements MetadataStore, DiskContent {
     this.#snapshot = snapshot;
   }
 
-  /** The data directory is replaced by an empty one. */
+  /** Replaces the data directory with an empty one. */
   wipe(): void {
     this.wipeCount += 1;
     this.directoryId = `${this.#name}-${this.wipeCount}` as DirectoryId;

@@ -6,37 +6,40 @@ import type { Network } from '../core/network.ts';
 import type { SimulationOptions } from '../core/options.ts';
 import type { DiskContent } from './disk.ts';
 
-/** Everything around a server that belongs to the simulation. */
+/** The simulation services shared by servers and clients. */
 export type Surroundings = {
   readonly options: SimulationOptions;
   readonly queue: EventQueue;
   readonly network: Network;
   readonly oracle: Oracle;
   readonly marks: Marks;
-  /** Part of the names of all directories: '' but for the neighbour's. */
+  /** Prefix for directory IDs. It is empty except in the foreign cluster. */
   readonly clan: string;
   now(): number;
-  /** What a server that runs would hand out of its disk. */
+  /** Returns the snapshot and archive of a server, or undefined if the server is down. */
   served(id: NodeId): DiskContent | undefined;
-  /** Mixes up an address with another cluster's; returns what ends it. */
+  /**
+   * Starts misrouting a server's messages to and from the foreign cluster. Returns an undo
+   * function.
+   */
   mixUp(id: NodeId): (() => void) | undefined;
-  /** The machine of a server has lost its power, with all that ran there. */
+  /** Reports a power loss, which stops everything on the server's machine. */
   powerLost(id: NodeId): void;
-  /** Something goes on behind this event: the next one waits until it rests. */
+  /** Makes the simulator let pending promise callbacks run before the next event. */
   awaitRest(): void;
-  /** An invariant was found violated where nobody could throw it. */
+  /** Reports a violation from a context in which a thrown error would be lost. */
   fail(violation: string): void;
-  /** Undefined when nobody reads it. */
+  /** Writes a trace line. Undefined when tracing is off. */
   readonly trace: ((text: string) => void) | undefined;
 };
 
-/** From the start of a process to its end: what it began goes on in it, or not at all. */
+/** Schedules work within one process lifetime. Pending work is dropped when the process exits. */
 export type Life = {
   readonly isOver: boolean;
   after(delayMs: number, run: () => void): void;
-  /** Resolves after a while, if the process still lives then. */
+  /** Resolves after `delayMs`, or never if the process has exited by then. */
   resolveAfter<T>(delayMs: number, value: () => T): Promise<T>;
 };
 
-/** Of what has gone with its process. */
+/** The result of an operation whose process has exited. It never settles. */
 export const never = new Promise<never>(() => undefined);

@@ -6,7 +6,7 @@ import type { Random } from '../core/random.ts';
 import type { SimulatedDisk } from './disk.ts';
 import { type Life, never, type Surroundings } from './environment.ts';
 
-/** Most of what is read is in memory still. */
+/** The probability that a log read is served from memory, without disk latency. */
 const memoryHits = 0.7;
 
 export type SimulatedLogOptions = {
@@ -17,7 +17,7 @@ export type SimulatedLogOptions = {
   readonly owner: { appended(entries: readonly Entry[]): void };
 };
 
-/** The log of one life: a store in memory, and a disk that takes its time. */
+/** The log of one server process: an in-memory store with simulated disk latency. */
 export class SimulatedLog implements CompactableLog {
   readonly #store: MemoryStore;
   readonly #options: SimulatedLogOptions;
@@ -58,7 +58,9 @@ export class SimulatedLog implements CompactableLog {
     return life.resolveAfter(around.options.disk.latencyMs, () => this.#store.readNow(range));
   }
 
-  /** Cuts off a part, but for a rest that stands for files which reach further. */
+  /**
+   * Compacts the log but may keep a few entries, as the real log deletes only complete segments.
+   */
   compact(throughIndex: LogIndex): Promise<LogIndex | undefined> {
     const { life, around } = this.#options;
     const { compactionKeeps } = around.options;
@@ -77,7 +79,7 @@ export class SimulatedLog implements CompactableLog {
     return Promise.resolve();
   }
 
-  /** The disk finishes its writes in their order; one may hold up those behind it. */
+  /** Schedules the completion of `count` writes. A slow write delays all later ones. */
   #write(count: number): void {
     const { life, disk, around } = this.#options;
     around.queue.push(disk.finishesAt(around.now()), () => {

@@ -19,7 +19,6 @@ import { SimulatedLog } from './log.ts';
 import type { Asked } from './replies.ts';
 import { SimulatedSnapshots } from './snapshots.ts';
 
-/** What a process is given by its server. */
 export type ProcessOptions = {
   readonly id: NodeId;
   readonly life: number;
@@ -29,14 +28,14 @@ export type ProcessOptions = {
   readonly around: Surroundings;
   readonly listed: readonly NodeId[];
   readonly owner: ProcessOwner;
-  /** The commands that its version understands. */
+  /** The highest feature level that this server version supports. */
   readonly commandLevel: number;
 };
 
 export type ProcessOwner = {
-  /** A turn is about to be carried out. */
+  /** Called before the effects of a step run. */
   turning(): void;
-  /** A turn was carried out; or it was interrupted, as by a power loss. */
+  /** Called after the effects of a step have run or a simulated power loss has interrupted them. */
   turned(wasInterrupted: boolean): void;
   appended(entries: readonly Entry[]): void;
   said(message: Message): void;
@@ -44,11 +43,11 @@ export type ProcessOwner = {
   halted(reason: string): void;
 };
 
-/** Payloads of this size make the snapshot intervals that the options count in entries. */
+/** Assumed entry size, used to convert the snapshot interval from entries to bytes. */
 const entryBytes = 150;
-/** All jobs are looked at so often: each time takes long. */
+/** The number of entries between checks of the job table, which are slow. */
 const entriesPerLook = 16;
-/** How many entries are applied in a slice of time, without a look at the clock. */
+/** Possible numbers of entries to apply before yielding. The real server uses a time limit. */
 const sliceLengths = [1, 3, 1000] as const;
 const effectsOfNoNote = new Set<Effect['type']>([
   ...(['send', 'tell', 'append', 'truncate', 'resetLog', 'apply', 'persistVote'] as const),
@@ -56,8 +55,8 @@ const effectsOfNoNote = new Set<Effect['type']>([
 ]);
 
 /**
- * One life of a server: the very host of the real one, in a world of simulated clocks, timers,
- * disks and networks. All of it is gone at the end; while it is paused, nothing of it moves.
+ * One server process, from start to exit. Runs the production host code on a simulated clock,
+ * timers, disk and network. No callback runs while the process is paused or after it exits.
  */
 export class SimulatedProcess implements Life {
   readonly replica: Replica;
@@ -67,13 +66,13 @@ export class SimulatedProcess implements Life {
   isOver = false;
   readonly #gate: ReadGate;
   readonly #options: ProcessOptions;
-  /** For what came later: the streams of old stay what they were. */
+  /** A separate random stream, so that these choices do not affect the main stream of a seed. */
   readonly #later: Random;
   #missed: (() => void)[] = [];
-  /** It has no time for anything else before then. */
+  /** The process is stalled and handles no events until this time. */
   #busyUntilMs = 0;
   #crashAfter: number | undefined;
-  /** Queries that were not answered yet. */
+  /** The number of queries in flight. */
   #askedCount = 0;
 
   constructor(options: ProcessOptions) {
@@ -82,7 +81,7 @@ export class SimulatedProcess implements Life {
     this.#later = new Random(mix(around.options.seed, 10, Number(id.slice(1)), life));
     this.store = new MemoryStore(
       {
-        // It takes a moment until the host hears of it; the log may have been cut meanwhile.
+        // Delay the notification, so that the log may be truncated before the host receives it.
         persisted: (logGeneration, index) =>
           this.after(random.moment(20), () =>
             this.host.host.dispatch({ type: 'persisted', logGeneration, index }),
@@ -106,7 +105,7 @@ export class SimulatedProcess implements Life {
     return this.#options.disk.archive;
   }
 
-  /** What it knows of jobs follows from the log. */
+  /** Checks this server's job table against the reference model. */
   judgeJobs(): void {
     const { states, appliedIndex } = this.host.applyLoop.state;
     const { table } = states[jobsSlot.name] as JobsState;
@@ -117,14 +116,17 @@ export class SimulatedProcess implements Life {
     this.host.start((effects, runEffect) => this.#runTurn(effects, runEffect));
   }
 
-  /** It ends; the first `surviving` unfinished writes happen to be on the disk. */
+  /** Ends the process. Only the first `surviving` pending writes reach the disk. */
   end(surviving: number): void {
     this.isOver = true;
     this.#options.disk.log = this.store.crash(surviving);
     this.host.stop().catch(() => undefined);
   }
 
-  /** The next turn that wants something done is interrupted somewhere in its effects. */
+  /**
+   * Crashes the process partway through the next step that does more than send messages or log.
+   * `chance`, in [0, 1), selects the crash point; undefined cancels the crash.
+   */
   crashSoon(chance: number | undefined): void {
     this.#crashAfter = chance;
   }
@@ -136,18 +138,20 @@ export class SimulatedProcess implements Life {
     for (const hear of missed) hear();
   }
 
-  /** Runs within the process: not after its end, and not while it is paused or busy. */
+  /**
+   * Runs a callback in this process. Defers it during a pause or stall, and drops it after exit.
+   */
   live(run: () => void): void {
     const { now, queue } = this.#options.around;
     if (this.isOver) return;
-    // Any event may bring what a query waits for.
+    // Any event may resolve the promise of a pending query.
     if (this.#askedCount > 0) this.#options.around.awaitRest();
     if (this.isPaused) this.#missed.push(() => this.live(run));
     else if (now() < this.#busyUntilMs) queue.push(this.#busyUntilMs, () => this.live(run));
     else run();
   }
 
-  /** A bounded read must be answered or refused within its bound. */
+  /** Starts a read. Fails the run if a bounded-staleness read gets no response within its bound. */
   read<T>(demand: ConsistencyDemand, look: () => T, reply: Reply<T>): void {
     let isAnswered = false;
     this.#gate.read<T>(demand, look, answer => {
@@ -155,14 +159,14 @@ export class SimulatedProcess implements Life {
       reply(answer);
     });
     if (demand.consistency !== 'bounded' || isAnswered) return;
-    // In the time of a process that may be paused meanwhile, and whose clock may be slow.
+    // Use a process timer and twice the bound, to allow for pauses and a slow clock.
     this.after(2 * demand.maxStalenessMs + 1, () => {
       const { id, around } = this.#options;
-      if (!isAnswered) around.fail(`${id} does not answer a bounded read`);
+      if (!isAnswered) around.fail(`${id} did not respond to a bounded-staleness read in time`);
     });
   }
 
-  /** A query as the server asks it for its clients; what came of it, if this life lasts. */
+  /** Runs a client query and passes the reply to the callback, unless the process exits first. */
   ask({ name, query, demand }: Asked, tell: (reply: QueryReply<QueryName>) => void): void {
     const { around, id } = this.#options;
     this.#askedCount += 1;
@@ -181,7 +185,7 @@ export class SimulatedProcess implements Life {
     queue.push(now() + delayMs, () => this.live(run));
   }
 
-  /** Resolves after a while, if the process still lives then. */
+  /** Resolves after `delayMs`, or never if the process has exited by then. */
   resolveAfter<T>(delayMs: number, value: () => T): Promise<T> {
     return new Promise(resolve =>
       this.after(delayMs, () => {
@@ -191,12 +195,12 @@ export class SimulatedProcess implements Life {
     );
   }
 
-  /** It is held up in the middle of what it does: its clock goes on, and nothing is heard. */
+  /** Simulates an event-loop stall: the clock advances, but the process handles no events. */
   stall(durationMs: number): void {
     this.#busyUntilMs = this.#now() + durationMs;
   }
 
-  /** What it does leaves it only now. */
+  /** Runs the callback when the current stall ends, or immediately if there is none. */
   afterStall(run: () => void): void {
     const delayMs = this.#now() - this.#options.around.now();
     if (delayMs > 0) this.after(delayMs, run);
@@ -216,7 +220,7 @@ export class SimulatedProcess implements Life {
       snapshot: { position: disk.snapshotPosition, sizeBytes: 0 },
       clock,
       timers: this.#timers(),
-      // Whatever the pattern: ten times a second.
+      // Every cron pattern fires ten times a second.
       calendar: { next: (_pattern, _timezone, afterMs) => 100 * Math.floor(afterMs / 100 + 1) },
       log: new SimulatedLog(this.store, { life: this, disk, random: this.#later, around, owner }),
       metadata: disk,
@@ -242,7 +246,7 @@ export class SimulatedProcess implements Life {
         onConfig: () => undefined,
         onRemoved: () => owner.removed(),
         onHalt: reason => owner.halted(reason),
-        onMetadataFailure: error => around.fail(`${id} halts: ${error.message}`),
+        onMetadataFailure: error => around.fail(`${id} failed to persist its metadata: ${error.message}`),
       },
       limits: {
         snapshotIntervalBytes:
@@ -257,9 +261,9 @@ export class SimulatedProcess implements Life {
 
   #snapshotFailed(error: Error): void {
     const { around, id } = this.#options;
-    // One that came from elsewhere has taken the place of the log meanwhile.
+    // This is expected when a snapshot from a peer replaced the log during the save.
     if (error instanceof LogCut) around.marks.note('a snapshot was overtaken');
-    else around.fail(`${id} saves no snapshot: ${error.message}`);
+    else around.fail(`${id} failed to save a snapshot: ${error.message}`);
   }
 
   #runTurn(effects: readonly Effect[], runEffect: (effect: Effect) => void): void {

@@ -6,48 +6,50 @@ import type { QueryDemand } from '../../host/queries.ts';
 import type { QueryAnswer } from '../../machines/runtime/registry.ts';
 import type { Shown } from '../checkers/state-checker.ts';
 
-/** What has become of a command; a session that was opened has the index of its entry. */
+/** The outcome of a proposed command. A new session's ID is the index of its log entry. */
 export type ProposalOutcome =
   | { readonly type: 'acknowledged'; readonly ack: Acknowledgement }
   | { readonly type: 'opened'; readonly session: number }
-  /** Not let into the log, and never will be. */
+  /** Admission control rejected the command, so it was not appended. */
   | { readonly type: 'notAdmitted'; readonly reason: NotAdmitted['reason'] }
   | { readonly type: 'refused'; readonly leader: NodeId | undefined };
 
-/** What a read of one key has found, and what that rests on. */
+/** The result of reading one key, with its consistency guarantee. */
 export type KeyAnswer = Shown & {
   readonly warrant: Warrant;
-  /** When the gate let it go; on its way it only gets older. */
+  /**
+   * The time at which the read barrier released the result. Staleness is checked as of this time.
+   */
   readonly answeredAtMs: number;
 };
 
-/** A query with what its answer shall rest on. */
+/** A query and its required consistency. */
 export type Asked = {
   readonly name: string;
   readonly query: object;
   readonly demand: QueryDemand;
 };
 
-/** What came of it; its answer shows all of the log up to an entry. */
+/** A query result that reflects the log up to `index`. */
 export type QueryAnswered = {
   readonly answer: unknown;
   readonly index: number;
   readonly fromMs: number;
 };
 
-/** Jobs as a worker gets them. */
+/** Claimed jobs as delivered to a worker. */
 export type HandedJobs = QueryAnswer<'jobs.claimed'>['jobs'];
 
-/** Who gets jobs for workers, at one server as long as that leads. */
+/** Receives claimed jobs from a server until that server loses leadership. */
 export type HandedListener = {
-  /** What the request has got; nothing, if it waits no longer. */
+  /** Delivers the jobs for a claim request. The list is empty if the request ended without any. */
   handed(id: string, jobs: HandedJobs): void;
   ended(): void;
 };
 
-/** A watch at one server, as long as that lives. */
+/** A watch that is open on one server process. */
 export type WatchStream = {
-  /** The watcher has taken what was sent. */
+  /** Signals that the watcher has consumed the changes sent so far. */
   drained(): void;
   stop(): void;
 };

@@ -25,24 +25,24 @@ import type {
   WatchStream,
 } from './replies.ts';
 
-/** So many reads take long; more would leave no time for anything else. */
+/** The probability that a lease read stalls the process. A higher rate would starve other work. */
 const longReads = 0.02;
 
-/** Small, so that they are met. */
+/** These limits are tiny so that simulated watches reach them. */
 const watchLimits: WatchLimits = { messageMaxBytes: 40, backlogMaxBytes: 60 };
 
-/** The server behind the door. */
+/** The part of a simulated server that its endpoint uses. */
 type Behind = {
   readonly id: NodeId;
   readonly lifeName: string;
   readonly process: SimulatedProcess | undefined;
 };
 
-/** Where clients ask a server: as its remote calls do, of whatever lives behind it just now. */
+/** The client API of a simulated server. Replaces the RPC layer and calls the current process. */
 export class ServerDoor {
   readonly #server: Behind;
   readonly #around: Surroundings;
-  /** Of reads that take long, and of what is let in unseen. */
+  /** Random streams that select which reads stall and which commands bypass admission control. */
   readonly #draws: { readonly long: Random; readonly unseen: Random };
 
   constructor(
@@ -55,7 +55,7 @@ export class ServerDoor {
     this.#draws = draws;
   }
 
-  /** A session has the index of the entry that opens it. */
+  /** Opens a client session. Its ID is the index of the entry that opens it. */
   openSession(payload: Uint8Array, answer: (answer: ProposalOutcome) => void): void {
     this.#live(({ host: { requests }, replica }) => {
       const refused = (): void => answer({ type: 'refused', leader: replica.leader });
@@ -69,7 +69,7 @@ export class ServerDoor {
     });
   }
 
-  /** One transaction of a session, and what becomes of it. */
+  /** Submits one transaction of a session and reports its outcome. */
   submit(
     { session, sequence }: { readonly session: number; readonly sequence: number },
     payload: Uint8Array,
@@ -96,19 +96,25 @@ export class ServerDoor {
     });
   }
 
-  /** Commands for the log that nobody here waits for; who is refused sends them again. */
+  /**
+   * Proposes a command without reporting the outcome. The client retries unacknowledged commands.
+   */
   propose(payload: Uint8Array): void {
     this.#live(({ host }) => {
       const command = decodeCommand(payload);
       const isTransact = command.type === 'transact';
       const { reason } = (isTransact && notAdmitted(host, [command])) || {};
-      // What is beyond the level is in no snapshot: so it never comes into a log.
+      // Snapshots omit state above the cluster's feature level, so such commands must not be
+      // appended.
       if (reason === 'level' || reason === 'raising') return;
       host.dispatcher.propose([payload], [command], () => undefined);
     });
   }
 
-  /** Now and then one slips through the door, as when the room ends while it is on its way. */
+  /**
+   * Runs admission control and returns the rejection reason. Sometimes ignores a full idempotency
+   * table, to simulate the table filling up while the command is in flight.
+   */
   #objectionTo(command: Command): NotAdmitted['reason'] | undefined {
     const process = this.#server.process;
     if (process === undefined || command.type !== 'transact') return undefined;
@@ -117,7 +123,7 @@ export class ServerDoor {
     return reason === 'idempotencyFull' && isUnseen ? undefined : reason;
   }
 
-  /** For workers, at whoever leads; undefined where nobody does. */
+  /** Connects to the job dispatcher. Returns undefined unless this server is a running leader. */
   openDesk(listener: HandedListener): Desk | undefined {
     const process = this.#server.process;
     if (process === undefined || process.isPaused || process.replica.role !== 'leader') {
@@ -136,7 +142,7 @@ export class ServerDoor {
     };
   }
 
-  /** As the server reads it when it tells a worker: it must be what the log says. */
+  /** Reads the jobs of a claim as the real server does, and checks them against the model. */
   #claimed({ host: { applyLoop, queries } }: SimulatedProcess, claim: string): HandedJobs {
     const { states, appliedIndex: index } = applyLoop.state;
     const answer = answerQuery(states, 'jobs.claimed', { claim }, queries.view());
@@ -146,7 +152,7 @@ export class ServerDoor {
     return answer.jobs;
   }
 
-  /** Whatever may be asked of a machine; nothing is told when this server refuses. */
+  /** Runs a state machine query. The callback receives undefined if the server rejects it. */
   ask(asked: Asked, tell: (told: QueryAnswered | undefined) => void): void {
     this.#live(process => {
       const fromMs = this.#around.now();
@@ -156,7 +162,7 @@ export class ServerDoor {
     });
   }
 
-  /** Undefined when this server cannot answer. */
+  /** Reads one key. The callback receives undefined if the server rejects the read. */
   read(
     demand: ConsistencyDemand,
     key: ByteString,
@@ -165,7 +171,7 @@ export class ServerDoor {
     this.#live(process => {
       const read = (): Shown => {
         const found = this.#look(process, key);
-        // However long it takes: the lease counts when it is answered.
+        // The leader lease must still be valid when the read finishes, however long it takes.
         if (demand.consistency === 'lease') this.#stallSometimes(process);
         return found;
       };
@@ -182,7 +188,7 @@ export class ServerDoor {
     });
   }
 
-  /** Undefined when it does not run. */
+  /** Opens a watch. Returns undefined if the server is down or paused. */
   watch(
     { filter, after }: { readonly filter: WatchFilter<'keys'>; readonly after: number | undefined },
     watcher: Watcher<WatchChange<'keys'>>,
@@ -198,7 +204,7 @@ export class ServerDoor {
     watch.advance();
     let isStopped = false;
     return {
-      // A process that is paused hears of it later, when the watcher may have gone elsewhere.
+      // A paused process runs this later, when the watcher may have moved to another server.
       drained: () => process.live(() => isStopped || watch.advance()),
       stop: () => {
         isStopped = true;
@@ -211,7 +217,7 @@ export class ServerDoor {
     return this.#server.process?.host.requests.subscribe(session, subscriber);
   }
 
-  /** Posted objects from a number on, wherever they are. */
+  /** Reads journal entries from the archive or the log, starting at sequence number `from`. */
   readJournal(
     from: number,
     limit: number,
@@ -240,7 +246,7 @@ export class ServerDoor {
     return { key, value: items[0]?.value, index, lastSeq, by: this.#server.lifeName };
   }
 
-  /** A key as it was at a revision of the past, or why that cannot be said. */
+  /** Reads a key at an earlier revision. Returns undefined if the server is down or paused. */
   lookBack(key: ByteString, revision: number): ShownPast | undefined {
     const process = this.#server.process;
     if (process === undefined || process.isPaused) return undefined;

@@ -19,7 +19,7 @@ import type { Surroundings } from './environment.ts';
 import { type ProcessOwner, SimulatedProcess } from './process.ts';
 import { ServerDoor } from './server-endpoint.ts';
 
-/** One server: the real host on a simulated clock, disk and network. */
+/** A simulated server. It owns the clock and the disk, which outlive its successive processes. */
 export class SimulatedServer implements Witness, ProcessOwner, Station {
   readonly id: NodeId;
   life = 0;
@@ -32,12 +32,12 @@ export class SimulatedServer implements Witness, ProcessOwner, Station {
   #process: SimulatedProcess | undefined;
   #hasLeft = false;
   #hasPower = true;
-  /** From then on its newer version is started. */
+  /** Starts at or after this time run the upgraded server version. */
   readonly #upgradedAtMs: number;
   readonly diskAge: DiskAge;
-  /** Of the digits of its boots. */
+  /** Supplies the random digits of incarnation numbers. */
   readonly #draws: Random;
-  /** Where clients ask. */
+  /** The API that simulated clients call. */
   readonly door: ServerDoor;
 
   constructor(place: number, listed: readonly NodeId[], around: Surroundings) {
@@ -71,28 +71,28 @@ export class SimulatedServer implements Witness, ProcessOwner, Station {
     return this.#process?.replica.role === 'leader';
   }
 
-  /** How many leases will end, now that nobody keeps them alive. */
+  /** The number of live leases in the applied state. */
   get leaseCount(): number {
     const { leases } = this.#process?.host.applyLoop.state.states ?? {};
     return (leases as LeasesState | undefined)?.granted.size ?? 0;
   }
 
-  /** The commands that it may use, as far as it has applied the log. */
+  /** The cluster's feature level according to the applied state. */
   get level(): number {
     return this.#process?.host.applyLoop.state.level ?? 0;
   }
 
-  /** The version that starts next understands these commands; it is never put back. */
+  /** The feature level that the server will support at its next start. It never decreases. */
   get commandLevel(): number {
     const level = levelIn(this.#around.options);
     return this.#around.now() < this.#upgradedAtMs ? level : level + 1;
   }
 
   get lifeName(): string {
-    return `${this.id}, life ${this.life}`;
+    return `${this.id} (start ${this.life})`;
   }
 
-  /** Its present life, for those who stand at its door. */
+  /** The current process, or undefined while the server is down. */
   get process(): SimulatedProcess | undefined {
     return this.#process;
   }
@@ -106,16 +106,16 @@ export class SimulatedServer implements Witness, ProcessOwner, Station {
   }
 
   get isWiped(): boolean {
-    // One that founds the cluster anew with its new disk is a member like the others.
+    // A server that bootstraps the cluster again with its new disk is an ordinary member.
     return this.#disk.wipeCount > 0 && !this.hasJoined;
   }
 
-  /** It has lost a part of its log, and does not hold again what was confirmed since. */
+  /** Whether the server has lost data and has not yet caught up with the committed log. */
   get isRecovering(): boolean {
     return this.#disk.isRecovering || this.diskAge.isOlder;
   }
 
-  /** It cannot stand in for another one that is lost. */
+  /** Whether the server cannot count towards a majority because it has lost data. */
   get isImpaired(): boolean {
     return this.isWiped || this.isRecovering;
   }
@@ -124,12 +124,12 @@ export class SimulatedServer implements Witness, ProcessOwner, Station {
     return this.#disk.directoryId;
   }
 
-  /** It has said that it was removed, or that its directory was given up, and has stopped. */
+  /** Whether the server has stopped because it was removed or its directory was replaced. */
   get hasLeft(): boolean {
     return this.#hasLeft;
   }
 
-  /** What the clock of its machine shows, and how long so much of it lasts. */
+  /** The monotonic clock of the server's machine. */
   get clock(): Pick<SimulatedClock, 'at' | 'trueDuration'> {
     return this.#clock;
   }
@@ -138,7 +138,7 @@ export class SimulatedServer implements Witness, ProcessOwner, Station {
     return this.#disk.config !== undefined;
   }
 
-  /** What others may get from it. */
+  /** The snapshot and archive that peers can fetch, or undefined while the server is down. */
   get served(): DiskContent | undefined {
     return this.#process === undefined ? undefined : this.#disk;
   }
@@ -177,7 +177,7 @@ export class SimulatedServer implements Witness, ProcessOwner, Station {
     this.#process.start();
   }
 
-  /** The process ends. After a power loss only a part of the unfinished writes is on the disk. */
+  /** Kills the process. After a power loss, only some of its pending writes are on disk. */
   crash(hasPower: boolean): void {
     const process = this.#process;
     if (process === undefined) return;
@@ -193,12 +193,12 @@ export class SimulatedServer implements Witness, ProcessOwner, Station {
     this.#around.trace?.(`${this.id} crashes${hasPower ? '' : ' (power loss)'}`);
   }
 
-  /** The next turn that wants something done is interrupted somewhere in its effects. */
+  /** Schedules a crash between two effects of a step. See `SimulatedProcess.crashSoon`. */
   crashSoon(chance: number | undefined): void {
     this.#process?.crashSoon(chance);
   }
 
-  /** Its newer version is started in its place. */
+  /** Restarts the server with the upgraded version. */
   upgrade(): void {
     if (this.#process === undefined) return;
     this.crash(true);
@@ -206,7 +206,10 @@ export class SimulatedServer implements Witness, ProcessOwner, Station {
     queue.push(now() + 0.1 * options.timings.electionTimeoutMs, () => this.start());
   }
 
-  /** The data directory is replaced by an empty one, and perhaps the configuration file. */
+  /**
+   * Kills the process, empties its data directory and optionally changes its configured server
+   * list.
+   */
   wipe(listed = this.#listed): void {
     this.#listed = listed;
     this.crash(true);
@@ -219,35 +222,35 @@ export class SimulatedServer implements Witness, ProcessOwner, Station {
     return this.#disk.hasCopy(boots);
   }
 
-  /** Has it heard of the newest boot of the other one? */
+  /** Returns whether this server has received gossip from the peer's current incarnation. */
   knowsBootOf({ id, directoryId, replica }: SimulatedServer): boolean {
     const fact = this.replica?.facts.get(id)?.fact;
     const isSame = fact?.directoryId === directoryId;
     return isSame && fact.incarnation === replica?.identity.incarnation;
   }
 
-  /** The process ends, and the directory is put back as it was before one of the last boots. */
+  /** Kills the process and rolls its data directory back by `boots` starts. */
   putBack(boots: number): void {
     this.crash(true);
     this.#disk.putBack(boots);
     this.diskAge.putBack();
-    this.#around.trace?.(`${this.id} has an older disk, of boot ${this.#disk.incarnation}`);
+    this.#around.trace?.(`${this.id} is rolled back to incarnation ${this.#disk.incarnation}`);
   }
 
-  /** The process ends, and the end of its log, or all of it, is gone from the disk. */
+  /** Kills the process and deletes a suffix of its log, or the entire log. */
   loseLog(chance: number): void {
     this.crash(true);
     this.#disk.loseLog(chance);
     this.#around.trace?.(`${this.id} has lost a part of its log`);
   }
 
-  /** The process ends, and its snapshot cannot be read any more. */
+  /** Kills the process and makes its snapshot unreadable. */
   loseSnapshot(): void {
     this.crash(true);
     if (this.#disk.loseSnapshot()) this.#around.marks.note('a snapshot was lost');
   }
 
-  /** The process ends, and its metadata, with the vote, cannot be read any more. */
+  /** Kills the process and makes its metadata, including the vote, unreadable. */
   loseMetadata(): void {
     this.crash(true);
     this.diskAge.refused();
@@ -266,7 +269,7 @@ export class SimulatedServer implements Witness, ProcessOwner, Station {
     this.#process?.resume();
   }
 
-  /** The machine sleeps: its process is paused, and its monotonic clock stands still. */
+  /** Suspends the machine, which pauses the process and stops the monotonic clock. */
   fallAsleep(): void {
     if (this.#process === undefined || this.isPaused) return;
     this.pause();

@@ -12,7 +12,7 @@ export type SimulatedSnapshotsOptions = {
   readonly commandLevel: number;
 };
 
-/** Snapshots of one life: kept on the simulated disk, and fetched from those of the others. */
+/** A snapshot store that saves to the simulated disk and fetches from the disks of peers. */
 export class SimulatedSnapshots implements SnapshotStore {
   readonly #life: Life;
   readonly #options: SimulatedSnapshotsOptions;
@@ -22,7 +22,7 @@ export class SimulatedSnapshots implements SnapshotStore {
     this.#options = options;
   }
 
-  /** Taken hold of now, written over a while in which the state moves on. */
+  /** Writes the captured records after a random delay, during which the state keeps changing. */
   save(
     position: Position,
     records: Iterable<Uint8Array>,
@@ -33,12 +33,12 @@ export class SimulatedSnapshots implements SnapshotStore {
     return this.#life.resolveAfter(random.between(0, 20), () => {
       if (isStopped()) return undefined;
       disk.save(position, records);
-      // Else a snapshot that is larger than the log would put off the next one.
+      // Report size 0, because a snapshot larger than the log would postpone the next one.
       return { sizeBytes: 0 };
     });
   }
 
-  /** The source may be gone, or have a newer snapshot, before all of it is here. */
+  /** Fetches a peer's snapshot. The peer may crash or replace the snapshot during the transfer. */
   fetch(source: NodeId): Promise<FetchedState | undefined> {
     const { id, disk, random, around, commandLevel } = this.#options;
     const { network, options, marks } = around;
@@ -49,7 +49,7 @@ export class SimulatedSnapshots implements SnapshotStore {
       const served = isCut ? undefined : around.served(source);
       if (begun !== served?.snapshot) marks.note('the source of a snapshot changed on the way');
       const { snapshot, archive } = served ?? {};
-      // What was posted up to there is sent behind the snapshot, from archive and log.
+      // The transfer includes the journal up to the snapshot, so the source must have archived it.
       const isWhole = (archive?.throughIndex ?? 0) >= (snapshot?.position.index ?? 0);
       if (snapshot === undefined || archive === undefined || !isWhole) {
         marks.note('snapshot not fetched');

@@ -2,10 +2,10 @@ import type { MonotonicMs, WallMs } from '../../consensus/state/types.ts';
 import type { Random } from './random.ts';
 
 const dayMs = 24 * 60 * 60 * 1000;
-/** Shorter absences are too short to tell from two readings that were not made at once. */
+/** A shorter suspend cannot be distinguished from the delay between two clock readings. */
 const noticeableMs = 15;
 
-/** The two clocks of a machine. They start anywhere and run a little too fast or too slow. */
+/** A machine's monotonic and wall clocks, with random offsets and drift. */
 export class SimulatedClock {
   readonly #rate: number;
   readonly #random: Random;
@@ -13,9 +13,11 @@ export class SimulatedClock {
   #wallOffsetMs: number;
   #sleepsSinceMs: number | undefined;
 
-  /** `later` draws what came later: the stream of old stays what it was. */
+  /**
+   * Wall-clock offsets and reboots use the second random stream, so they do not affect the first.
+   */
   constructor(driftMax: number, random: Random, later: Random) {
-    // Often as far off as is allowed: in between, little happens.
+    // Prefer the maximum drift, which is the most likely to expose bugs.
     this.#rate = 1 + random.pick([-1, 1, random.between(-1, 1)]) * driftMax;
     this.#offsetMs = random.between(0, 1e6);
     this.#random = later;
@@ -26,22 +28,22 @@ export class SimulatedClock {
     return (this.#offsetMs + this.#rate * trueMs) as MonotonicMs;
   }
 
-  /** Of people: days off, and nothing may depend on it. */
+  /** Returns the wall-clock time. It may be days off, so correctness must not depend on it. */
   wallAt(trueMs: number): WallMs {
     return Math.floor(1e12 + this.#wallOffsetMs + this.#rate * trueMs) as WallMs;
   }
 
-  /** How much true time passes while the clock counts so much. */
+  /** Converts a duration on this clock to drift-free simulation time. */
   trueDuration(durationMs: number): number {
     return durationMs / this.#rate;
   }
 
-  /** Somebody sets the wall clock. */
+  /** Makes the wall clock jump to a random time. */
   set(): void {
     this.#wallOffsetMs = this.#anyWallOffset();
   }
 
-  /** The machine sleeps, and the monotonic clock does not count that. */
+  /** Starts a system suspend, during which the monotonic clock does not advance. */
   fallAsleep(trueMs: number): void {
     this.#sleepsSinceMs ??= trueMs;
   }
@@ -52,7 +54,7 @@ export class SimulatedClock {
     if (sleptMs > noticeableMs) this.#offsetMs -= this.#rate * sleptMs;
   }
 
-  /** The machine starts anew, and with it its monotonic clock. */
+  /** Resets the monotonic clock to a random origin, as a reboot does. */
   reboot(): void {
     this.#sleepsSinceMs = undefined;
     this.#offsetMs = this.#random.between(0, 1e6);

@@ -1,4 +1,6 @@
-/** Counts of what was met: a simulator that never reaches a rare situation proves nothing of it. */
+/**
+ * Counts how often each situation occurred, so that tests can verify that rare paths were reached.
+ */
 export class Marks {
   readonly #counts = new Map<string, number>();
 

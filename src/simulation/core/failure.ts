@@ -1,4 +1,4 @@
-/** A violated invariant, found by the simulator or the explorer. */
+/** An invariant violation found by the simulator or the state-space explorer. */
 export class SimulationFailure extends Error {
   override readonly name = 'SimulationFailure';
 }

@@ -5,37 +5,40 @@ import { mix, Random } from './random.ts';
 
 type Link = {
   readonly random: Random;
-  /** Number of faults that keep it cut. */
+  /** The number of active faults that block this link. */
   cuts: number;
   extraLoss: number;
   extraDelayMs: number;
-  /** Too narrow for entries: all else comes through. */
+  /** Whether the link drops messages that carry log entries. Other messages pass. */
   isNarrow: boolean;
-  /** Grows when the connection is reset: what was on its way is lost. */
+  /** Incremented on each connection reset, which drops the messages in flight. */
   connection: number;
-  /** The machine at its end has refused a connection, and nobody has listened there since. */
+  /** Whether the destination refused a connection and has not accepted one since. */
   isRefused: boolean;
-  /** By stream: messages of one type travel on one stream. */
+  /** The latest arrival time on each stream. Each message type has its own stream. */
   readonly lastArrivalMs: Map<MessageBody['type'], number>;
 };
 
-/** What is at the ends of the links. */
+/** A server as seen by the network. */
 export type Station = {
   readonly id: NodeId;
-  /** The machine runs, and no process: who wants to connect is refused. */
+  /** Whether the machine is up but the process is down, so that connections are refused. */
   readonly refuses: boolean;
   connectionRefused(peer: NodeId): void;
 };
 
-/** gRPC loses messages only with their connection; this stands for connections that come and go. */
+/** Maximum loss rate in the liveness phase. It models resets, the only way gRPC loses messages. */
 const calmLossMax = 0.02;
 
-/** How many messages overtake others of their stream, where the order is not kept. */
+/** The probability that a message may overtake earlier ones when reordering is enabled. */
 const overtaking = 0.1;
 
 export type NetworkTotals = { sent: number; lost: number; duplicated: number };
 
-/** Links between servers, one per direction: they delay, reorder, lose, repeat, and are cut. */
+/**
+ * Simulates one-way links between servers, with delay, reordering, loss, duplication and
+ * partitions.
+ */
 export class Network {
   readonly totals: NetworkTotals = { sent: 0, lost: 0, duplicated: 0 };
   readonly #options: SimulationOptions;
@@ -59,7 +62,7 @@ export class Network {
     return this.#isCalm;
   }
 
-  /** From now on streams keep their order and lose little: safety needs neither, liveness does. */
+  /** Stops reordering and limits message loss. Liveness depends on this, but safety does not. */
   calmDown(): void {
     this.#isCalm = true;
   }
@@ -127,7 +130,7 @@ export class Network {
     });
   }
 
-  /** Where no process is, the sender hears of it, once. */
+  /** Notifies the sender once if the destination refuses connections. */
   #knock({ envelope: { from, to } }: Message, link: Link, answeredMs: number): void {
     const isRefused = this.#stations.get(to)?.refuses === true;
     if (isRefused && !link.isRefused && !this.isCut(to, from)) {

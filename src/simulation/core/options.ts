@@ -3,11 +3,11 @@ import { jobs } from '../../machines/jobs/machine.ts';
 import { knownLevel } from '../../machines/runtime/transaction.ts';
 import { mix, Random } from './random.ts';
 
-/** The commands that the servers of a seed understand; those of a newer version know one more. */
+/** Returns the feature level that servers support initially. An upgrade adds one level. */
 export const levelIn = ({ workload: { hasJobs, hasServices } }: SimulationOptions): number =>
   hasJobs || hasServices ? knownLevel : jobs.since - 1;
 
-/** The kinds of misfortune; each is on in about half of the seeds. */
+/** The kinds of injected fault. Each seed enables a random subset. */
 export const faultKinds = [
   'powerLoss',
   'kill',
@@ -35,91 +35,92 @@ export const faultKinds = [
 export type FaultKind = (typeof faultKinds)[number];
 
 export const clockKinds: readonly FaultKind[] = ['sleep', 'setClock'];
-/** Each in seeds of its own choice: so the others draw what they drew before. */
+/** Fault kinds enabled by separate random streams, so that they do not affect the other options. */
 export const drawnApart: readonly FaultKind[] = [
   ...(['changeMembers', 'loseLog', 'mixUp', 'olderDisk', 'loseSnapshot'] as const),
   ...clockKinds,
 ];
 
-/** Rare ones that come a few times in a plan, on top of the others. */
+/** Rare fault kinds that are added to a plan a few times, on top of the regular faults. */
 export const addedKinds: readonly FaultKind[] = ['olderDisk', 'loseSnapshot'];
 
-/** What clients do beside posting objects and writing keys. */
+/** Client activity in addition to journal appends and key writes. */
 export type Workload = {
-  /** Leases last so long, up to twice as long; 0: there are none. */
+  /** Base lease TTL. Actual TTLs are up to twice as long; 0 disables leases. */
   readonly ttlMs: number;
-  /** Readers take what any server has, of a bounded age or not. */
+  /** Whether readers also use local and bounded-staleness reads. */
   readonly hasWeakReads: boolean;
-  /** The same write under the same idempotency key, by two clients. */
+  /** Whether several clients send the same write with the same idempotency key. */
   readonly hasIdempotencyKeys: boolean;
-  /** What servers keep for them. */
+  /** The size limit of the servers' idempotency table. */
   readonly idempotencyMaxBytes: number;
-  /** So many revisions of keys are kept. */
+  /** The number of key revisions that servers retain. */
   readonly historySetsMax: number;
   readonly watcherCount: number;
-  /** Clients that keep leases alive. */
+  /** The number of clients that send lease keep-alives. */
   readonly holderCount: number;
-  /** Clients with so many commands on their way; 0: there are none. */
+  /** Maximum commands in flight for the pipelining client; 0 disables that client. */
   readonly pipelineDepth: number;
-  /** Clients write a store of a few keys and leases, and nobody else writes keys. */
+  /** Whether to run the multi-key linearizability workload, which excludes all other key writes. */
   readonly hasStore: boolean;
-  /** There is a queue of jobs, with workers. */
+  /** Whether to run job producers and workers. */
   readonly hasJobs: boolean;
-  /** Servers run services, each with an agent of its own. */
+  /** Whether to deploy services, with one agent per server. */
   readonly hasServices: boolean;
 };
 
 /**
- * What one seed is made of. Each seed draws its own mixture (swarm testing, Groce et al. 2012): a
- * run with all faults at their mean rarely meets the situations that a one-sided run does.
+ * The parameters of one simulation run. Each seed chooses its own mix of faults and workloads,
+ * because skewed mixes reach states that an average mix rarely does (swarm testing, Groce et al.
+ * 2012).
  */
 export type SimulationOptions = {
   readonly seed: number;
-  /** Servers that found the cluster. */
+  /** The number of servers that bootstrap the cluster. */
   readonly serverCount: number;
-  /** Servers that may be added to it. */
+  /** The number of extra servers that may join later. */
   readonly spareCount: number;
   readonly timings: Timings;
   readonly limits: Limits;
   readonly faultKinds: readonly FaultKind[];
   readonly faultIntervalMs: number;
-  /** Faults last this long on average, in election timeouts. */
+  /** The mean duration of a fault, in election timeouts. */
   readonly outageTimeouts: number;
-  /** How long misfortune reigns, before the liveness phase. */
+  /** The duration of the fault injection phase, which precedes the liveness phase. */
   readonly stormMs: number;
   readonly network: {
     readonly delayMs: number;
     readonly jitterMs: number;
     readonly loss: number;
     readonly duplication: number;
-    /** Messages of a stream arrive in their order; else one overtakes others now and then. */
+    /** Whether the messages of a stream always arrive in order. */
     readonly isOrdered: boolean;
   };
   readonly disk: { readonly latencyMs: number; readonly jitterMs: number };
-  /** A server saves its state every this many entries; 0: never. */
+  /** The approximate number of entries between snapshots; 0 disables snapshots. */
   readonly snapshotInterval: number;
-  /** The log is cut this many entries behind the newest snapshot; undefined: never. */
+  /** The number of entries kept before the latest snapshot; undefined disables log compaction. */
   readonly compactionKeeps: number | undefined;
-  /** Rates of the servers' clocks differ by up to this much. */
+  /** The maximum relative error of a server's clock rate, such as 0.1 for 10%. */
   readonly clockDrift: number;
-  /** Each boot of a server may find another lease in its file: a change from one to the next. */
+  /** Whether the configured leader lease duration varies between servers and restarts. */
   readonly hasUnequalLeases: boolean;
-  /** Another cluster of equal names, with which addresses are mixed up. */
+  /** The state of a second cluster that has the same names and receives misrouted messages. */
   readonly neighbour: 'none' | 'alive' | 'dead';
   readonly workload: Workload;
-  /** When each server is started in a version that understands newer commands; none: never. */
+  /** The time at which each server upgrades to the next feature level. Empty means no upgrades. */
   readonly upgradesAtMs: readonly number[];
   readonly clients: {
     readonly count: number;
     readonly pauseMs: number;
     readonly timeoutMs: number;
     readonly batchMax: number;
-    /** Clients that only read, from any server, all the time. */
+    /** The number of read-only clients, which continuously read from random servers. */
     readonly readerCount: number;
   };
 };
 
-/** What the file of a server says at one of its boots. */
+/** Returns the options that a server is configured with for the given start. */
 export function settingsAt(
   options: SimulationOptions,
   id: NodeId,

@@ -10,8 +10,8 @@ export function mix(...values: readonly number[]): number {
 }
 
 /**
- * A stream of chance with a key of its own (mulberry32). Every link, disk and plan has one, so that
- * leaving one fault out of a plan does not change what the others meet.
+ * A seeded pseudo-random number generator (mulberry32). Links, servers and the fault plan each have
+ * their own, so removing a fault from a plan does not change unrelated random choices.
  */
 export class Random {
   #state: number;
@@ -20,7 +20,7 @@ export class Random {
     this.#state = mix(...key);
   }
 
-  /** In [0, 1). */
+  /** Returns a number in [0, 1). */
   next(): number {
     this.#state = (this.#state + 0x6d2b79f5) | 0;
     let value = Math.imul(this.#state ^ (this.#state >>> 15), 1 | this.#state);
@@ -32,7 +32,7 @@ export class Random {
     return low + this.next() * (high - low);
   }
 
-  /** A whole number in [0, count). */
+  /** Returns an integer in [0, count). */
   below(count: number): number {
     return Math.floor(this.next() * count);
   }
@@ -45,7 +45,7 @@ export class Random {
     return items[this.below(items.length)] ?? items[0];
   }
 
-  /** A duration in milliseconds: most often below one, now and then up to `longMs`. */
+  /** Returns a delay that is usually below 1 ms, and up to `longMs` in 10% of calls. */
   moment(longMs: number): number {
     return this.chance(0.1) ? this.between(0, longMs) : this.next();
   }

@@ -27,18 +27,18 @@ import { recoveredFrom } from '../../storage/log/memory-store.ts';
 import { demandDurable } from '../checkers/durability-checker.ts';
 import { demand, SimulationFailure } from '../core/failure.ts';
 
-/** One server of an explored state; shared between states, so never changed, only replaced. */
+/** One server in an explored state. It is immutable because states share it. */
 export type ExploredServer = {
   readonly replica: Replica;
   readonly incarnation: number;
   readonly vote: { readonly term: Term; readonly vote: NodeId | undefined };
   readonly config: Config;
   readonly log: readonly Entry[];
-  /** What survives a crash. */
+  /** The log entries that survive a crash. */
   readonly durable: readonly Entry[];
 };
 
-/** What has happened on the way to a state and may not happen otherwise afterwards. */
+/** The leaders, votes and commits on the path to a state. Later steps must not contradict them. */
 export type ExploredHistory = {
   readonly leaders: ReadonlyMap<number, NodeId>;
   readonly votes: ReadonlyMap<string, NodeId>;
@@ -55,7 +55,7 @@ export type ExploredState = {
 export const timings: Timings = {
   heartbeatIntervalMs: 100,
   electionTimeoutMs: 1000,
-  // Time stands still here; the simulator is where leases are put to the test.
+  // The explorer does not model time accurately, so leases are left to the simulator.
   leaseMs: 0,
   clockDriftMax: 0,
 };
@@ -81,7 +81,7 @@ const founded: Config = {
   })),
 };
 
-/** Three servers that have just founded a cluster; nobody has campaigned yet. */
+/** Returns three freshly bootstrapped servers, before any election. */
 export function initialState(): ExploredState {
   const vote = { term: 0 as Term, vote: undefined };
   const servers = ids.map(id =>
@@ -95,7 +95,7 @@ export function initialState(): ExploredState {
   };
 }
 
-/** A server as it comes up from its disk. */
+/** Starts a server from its durable state. */
 export function boot(
   id: NodeId,
   disk: Pick<ExploredServer, 'incarnation' | 'vote' | 'config' | 'durable'>,
@@ -115,7 +115,7 @@ export function boot(
     persistent: {
       ...disk.vote,
       config: disk.config,
-      // Without leases there is nothing to remember.
+      // With leases disabled, there is no additional metadata to restore.
       remembered: nothingRemembered,
       applied: noPosition,
       log: recoveredFrom({ base: noPosition, entries: disk.durable }),
@@ -128,7 +128,7 @@ export function boot(
   return { replica, ...disk, log: disk.durable };
 }
 
-/** A state that is being made from another one. */
+/** A mutable copy of a state, used to build a successor state. */
 export type StateDraft = {
   nowMs: number;
   servers: ExploredServer[];
@@ -142,7 +142,7 @@ export const draftOf = (state: ExploredState): StateDraft => ({
   inFlight: [...state.inFlight],
 });
 
-/** Lets one server hear one event; what it sends is returned and not yet on its way. */
+/** Delivers an event to a server and returns its outgoing messages without enqueuing them. */
 export function hear(
   draft: StateDraft,
   place: number,
@@ -152,7 +152,7 @@ export function hear(
   const server = draft.servers[place];
   if (server === undefined) return [];
   const replica = structuredClone(server.replica);
-  // Links are up and timers rest, but for what the action itself wants.
+  // Keep links alive and timers from firing, unless `prepare` overrides this.
   for (const peer of replica.peers.values()) peer.confirmedAt = draft.nowMs as MonotonicMs;
   replica.heartbeatDeadline = (draft.nowMs + 1) as MonotonicMs;
   prepare(replica);
@@ -197,13 +197,13 @@ function carryOut(
       judgeFact(draft, { ...server, ...disk }, effect.message.envelope.facts[0]?.fact);
       break;
     case 'halt':
-      throw new SimulationFailure(`${server.replica.identity.id} halts: ${effect.reason}`);
+      throw new SimulationFailure(`${server.replica.identity.id} halted: ${effect.reason}`);
     default:
       break;
   }
 }
 
-/** What a server says of itself: it must be on its disk, and no vote may change. */
+/** Checks that the state a server gossips is durable and that it votes once per term (I10). */
 function judgeFact(draft: StateDraft, server: ExploredServer, fact: Fact | undefined): void {
   if (fact === undefined) return;
   const holdsDurably = ({ term, index }: Position): boolean =>
@@ -228,7 +228,7 @@ function remember(
   for (let index = committedBefore + 1; index <= replica.commit.index; index += 1) {
     const entry = log[index - 1];
     const known = committed[index - 1];
-    demand(entry !== undefined, `I7: ${replica.identity.id} committed what it does not hold`);
+    demand(entry !== undefined, `I7: ${replica.identity.id} committed an entry missing from its log`);
     const isSame = known === undefined || sameEntry(known, entry);
     demand(isSame, `I6: two different entries are committed at ${index}`);
     committed[index - 1] = entry;
@@ -256,7 +256,7 @@ function rememberLeader(
 const sameEntry = (a: Entry, b: Entry): boolean =>
   a.term === b.term && a.kind === b.kind && a.payload[0] === b.payload[0];
 
-/** The disk of a server finishes all its writes. */
+/** Completes all pending disk writes of a server. */
 export function sync(draft: StateDraft, place: number): Message[] {
   const server = draft.servers[place];
   if (server === undefined) return [];

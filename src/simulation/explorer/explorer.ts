@@ -13,19 +13,18 @@ import {
 } from './explorer-state.ts';
 
 /*
- * Tries everything that may happen to three servers within small bounds, in all orders, with the
- * real step function: where the simulator meets rare situations by chance, the explorer misses none
- * that fits into its bounds.
+ * A bounded model checker. It runs the real step function on three servers through every
+ * interleaving within small bounds, whereas the simulator samples interleavings at random.
  */
 
 export type ExplorerBounds = {
-  /** Elections that may be started. */
+  /** The maximum number of election timeouts. */
   readonly timeouts: number;
   readonly proposals: number;
   readonly crashes: number;
-  /** Heartbeats from one server to another. */
+  /** The maximum number of heartbeats. */
   readonly gossips: number;
-  /** Messages on their way at a time; the oldest is lost when there are more. */
+  /** The maximum number of messages in flight. The oldest is dropped on overflow. */
   readonly inFlightMax: number;
   readonly statesMax: number;
 };
@@ -33,9 +32,9 @@ export type ExplorerBounds = {
 export type ExplorerReport = {
   readonly states: number;
   readonly depth: number;
-  /** Everything within the bounds was tried. */
+  /** Whether every state within the bounds was visited. */
   readonly isComplete: boolean;
-  /** The shortest way to a violation. */
+  /** The violation found, if any, and the shortest sequence of actions that causes it. */
   readonly violation: { readonly text: string; readonly path: readonly string[] } | undefined;
 };
 
@@ -52,7 +51,7 @@ type Action = {
   run(draft: StateDraft): Message[];
 };
 
-/** Explores breadth first, so that a violation is found over its shortest way. */
+/** Explores breadth-first, so that a counterexample is as short as possible. */
 export function explore(bounds: ExplorerBounds, start: readonly string[] = []): ExplorerReport {
   const root = follow(start, bounds);
   const seen = new Set([keyOf(root.state, root.budget)]);
@@ -73,13 +72,15 @@ export function explore(bounds: ExplorerBounds, start: readonly string[] = []): 
   return { states: seen.size, depth, isComplete, violation: undefined };
 }
 
-/** The state after the named actions, which must be possible. They use up no budget. */
+/**
+ * Returns the state after the named actions, without using budget. Throws if one is not enabled.
+ */
 function follow(names: readonly string[], bounds: ExplorerBounds): Visited {
   const plenty = { timeouts: 9, proposals: 9, crashes: 9, gossips: 9 };
   let visited: Visited = { state: initialState(), budget: plenty, parent: undefined, action: '' };
   for (const name of names) {
     const action = actionsIn(visited.state, plenty).find(one => one.name === name);
-    if (action === undefined) throw new SimulationFailure(`"${name}" cannot happen`);
+    if (action === undefined) throw new SimulationFailure(`action "${name}" is not enabled`);
     const outcome = attempt(visited, action, bounds);
     if ('violation' in outcome) throw new SimulationFailure(outcome.violation);
     visited = { ...outcome, budget: plenty };
@@ -87,7 +88,7 @@ function follow(names: readonly string[], bounds: ExplorerBounds): Visited {
   return { ...visited, budget: bounds, parent: undefined };
 }
 
-/** Everything that may happen next, as far as it leads to states that were not seen. */
+/** Adds the unvisited successors of a state to `next`. Returns the first violation, if any. */
 function expand(
   visited: Visited,
   bounds: ExplorerBounds,
@@ -126,7 +127,7 @@ function attempt(
   }
 }
 
-/** Heartbeats happen as actions of their own; left on their way, they would crowd out the rest. */
+/** Heartbeats are separate actions. If kept in flight, they would displace the other messages. */
 const isGreeting = (type: Message['body']['type']): boolean =>
   type === 'heartbeat' || type === 'heartbeatReply' || type === 'updatePositionReply';
 
@@ -181,10 +182,10 @@ function deliver(place: number, message: Message, budget: Budget): Action {
   };
 }
 
-/** The pre-vote with one willing server at once; the votes themselves travel as they will. */
+/** Runs a pre-vote with one peer atomically. The actual vote messages are delivered separately. */
 function campaign(place: number, helper: number, budget: Budget): Action {
   return {
-    name: `n${place} times out, n${helper} supports it`,
+    name: `n${place} times out, n${helper} grants a pre-vote`,
     budget: { ...budget, timeouts: budget.timeouts - 1 },
     run: draft => {
       draft.nowMs += 10 * timings.electionTimeoutMs;
@@ -204,7 +205,7 @@ function campaign(place: number, helper: number, budget: Budget): Action {
 }
 
 const propose = (place: number, budget: Budget): Action => ({
-  name: `n${place} takes a proposal`,
+  name: `n${place} receives a proposal`,
   budget: { ...budget, proposals: budget.proposals - 1 },
   run: draft => {
     const proposals = [{ id: budget.proposals, payload: new Uint8Array([budget.proposals]) }];
@@ -229,7 +230,7 @@ const crash = (place: number, budget: Budget): Action => ({
 });
 
 const gossip = (from: number, to: number, budget: Budget): Action => ({
-  name: `n${from} greets n${to}`,
+  name: `n${from} sends a heartbeat to n${to}`,
   budget: { ...budget, gossips: budget.gossips - 1 },
   run: draft => {
     const peer = draft.servers[to]?.replica.identity.id;
@@ -271,7 +272,7 @@ function serverKey({ replica, log, durable, vote, config }: ExploredServer): str
   ].join('|');
 }
 
-/** Two states with one key behave alike, but for times and for how often facts were written. */
+/** Returns a key for deduplicating states. It ignores times and gossip sequence numbers. */
 function keyOf({ servers, inFlight }: ExploredState, budget: Budget): string {
   const { timeouts, proposals, crashes, gossips } = budget;
   const messages = inFlight.map(({ envelope, body }) => {

@@ -5,16 +5,18 @@ import type { Network } from '../core/network.ts';
 import type { Fault } from './fault-plan.ts';
 import { newestLeader, type SimulatedOperator } from './operator.ts';
 
-/** Harms servers, disks and links, and knows how to undo it. */
+/** Injects server, disk and network faults, and repairs them later. */
 export class Misfortunes {
   readonly #around: Surroundings;
   readonly #network: Network;
   readonly #servers: readonly SimulatedServer[];
   readonly #operator: SimulatedOperator;
-  /** Undoes what is still harmed. */
+  /** The undo function of each active fault. */
   readonly #repairs = new Set<() => void>();
   #truceUntilMs = 0;
-  /** A replacement is under way, and needs all the others; or was. */
+  /**
+   * Whether a data directory was made unusable. Replacing it needs all other disks to stay intact.
+   */
   #hasGivenUp = false;
 
   constructor(
@@ -29,7 +31,7 @@ export class Misfortunes {
   }
 
   strike(fault: Fault): void {
-    // Until an older disk is found, those who know of it must be there to say so.
+    // Inject no faults until a rollback is detected, because detection needs reachable peers.
     const { now } = this.#around;
     if (now() < this.#truceUntilMs || this.#servers.some(one => one.diskAge.isUnknown)) return;
     const { server, other } = this.#involved(fault);
@@ -44,7 +46,7 @@ export class Misfortunes {
     this.#around.queue.push(this.#around.now() + fault.durationMs, repair);
   }
 
-  /** Half of the faults look for the leader: it is where they hurt. */
+  /** Picks the servers a fault affects. About half of all faults target the leader. */
   #involved({ server, other, chance, kind }: Fault): {
     server: SimulatedServer | undefined;
     other: SimulatedServer | undefined;
@@ -57,7 +59,7 @@ export class Misfortunes {
     return { server: this.#servers[place], other: this.#servers[next] };
   }
 
-  /** Does the harm, and returns what ends it. */
+  /** Injects a fault and returns its undo function, if it needs one. */
   #begin(
     { kind, chance }: Fault,
     server: SimulatedServer,
@@ -83,7 +85,8 @@ export class Misfortunes {
       case 'cutLink':
         return this.#cut(pair(server, other));
       case 'cutOneWay':
-        // A firewall drops what comes, or refuses it: then a living server looks dead.
+        // A firewall may refuse connections instead of dropping packets, so a live server looks
+        // dead.
         if (chance < 0.5) server.connectionRefused(other.id);
         return this.#cut([[server, other]]);
       case 'isolateLeader':
@@ -109,7 +112,7 @@ export class Misfortunes {
         this.#operator.change(server, other, chance);
         return undefined;
       case 'mixUp':
-        // Who has founded nothing yet could not tell the two apart.
+        // A server that has not bootstrapped yet cannot distinguish the two clusters.
         if (!this.#servers.every(({ hasJoined }) => hasJoined)) return undefined;
         return this.#around.mixUp(server.id);
       default:
@@ -143,9 +146,9 @@ export class Misfortunes {
   }
 
   /**
-   * A directory whose metadata are damaged is refused. Or it is put back from an older copy: it has
-   * forgotten votes then, and only who knows of its newest boot can tell it. So all others know,
-   * and nothing else happens until it has heard.
+   * Corrupts a server's metadata or rolls back its data directory. A rolled-back server has
+   * forgotten its votes, and only peers that saw its latest incarnation can detect that. The fault
+   * is therefore injected only if all peers saw it, and other faults are suspended until detection.
    */
   #giveUp(server: SimulatedServer, chance: number): void {
     const { now, queue, options } = this.#around;
@@ -164,12 +167,12 @@ export class Misfortunes {
       }
       this.#around.marks.note('an older disk was put back');
       server.putBack(boots);
-      // What the others know of it outlives their own restarts.
+      // Peers must remember the server's latest incarnation across their own restarts.
       const isAmongRestarts = (10 * chance) % 1 < 0.5;
       if (isAmongRestarts) for (const other of this.#others(server)) other.crash(true);
       server.start();
       for (const other of this.#others(server)) other.start();
-      // Connections to the old process are gone.
+      // Drop the connections to the old process.
       for (const other of this.#others(server)) this.#reset(server, other);
     });
   }
@@ -200,8 +203,8 @@ export class Misfortunes {
   }
 
   /**
-   * One server misses a while, then the leader is cut off in its stead: so the two that are left
-   * disagree about how long ago the leader was heard. The one that knows may forget it, too.
+   * Isolates a follower and then the leader, so that the remaining servers disagree about when they
+   * last heard from the leader. May also restart the servers that heard from it most recently.
    */
   #changeSides(away: SimulatedServer, chance: number): () => void {
     const mend = this.#cut(this.#others(away).flatMap(peer => pair(away, peer)));
@@ -221,7 +224,7 @@ export class Misfortunes {
     };
   }
 
-  /** Somewhere in the middle of what it is doing, nobody hears it any more. */
+  /** Isolates the server after a short delay, to interrupt an operation in progress. */
   #cutOffSoon(server: SimulatedServer, chance: number): () => void {
     const inMs = 0.4 * chance * this.#around.options.timings.electionTimeoutMs;
     let isOver = false;
@@ -235,7 +238,7 @@ export class Misfortunes {
     };
   }
 
-  /** Two groups that do not reach each other; each server's group is a bit of the chance. */
+  /** Partitions the servers into two groups. The bits of `chance` assign each server to a group. */
   #partition(chance: number): () => void {
     const groups = Math.floor(chance * 2 ** this.#servers.length);
     const isInSecond = (server: SimulatedServer): boolean =>
@@ -264,7 +267,7 @@ export class Misfortunes {
     };
   }
 
-  /** Its heartbeats come through, and its entries do not. */
+  /** Drops the server's outgoing log entries but lets its heartbeats through. */
   #narrow(server: SimulatedServer): () => void {
     const set = (isNarrow: boolean): void => {
       for (const { id } of this.#others(server)) this.#network.narrow(server.id, id, isNarrow);
@@ -273,7 +276,10 @@ export class Misfortunes {
     return () => set(false);
   }
 
-  /** One lost disk, or one that has lost a part, is all that a majority must survive here. */
+  /**
+   * Returns whether the server may lose data. At most one of three or more servers may do so at a
+   * time.
+   */
   #mayLose(server: SimulatedServer): boolean {
     if (this.#hasGivenUp) return false;
     const isSafe = server.hasJoined && this.#servers.every(({ isImpaired }) => !isImpaired);
@@ -286,13 +292,13 @@ export class Misfortunes {
     return () => server.start();
   }
 
-  /** Cuts links for good, until everything is mended. */
+  /** Blocks a link in both directions until `repairAll` is called. */
   cutLink(one: SimulatedServer, two: SimulatedServer): void {
     this.#repairs.add(this.#cut(pair(one, two)));
   }
 
   mendAll(): void {
-    // Some faults end in others.
+    // Repairing one fault may inject another.
     while (this.#repairs.size > 0) {
       for (const repair of [...this.#repairs]) {
         repair();

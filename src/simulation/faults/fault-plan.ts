@@ -1,18 +1,18 @@
 import { addedKinds, type FaultKind, type SimulationOptions } from '../core/options.ts';
 import { mix, Random } from '../core/random.ts';
 
-/** One misfortune: `chance` decides whatever else it needs to know, by itself. */
+/** A scheduled fault. `chance`, in [0, 1), determines all of its remaining random choices. */
 export type Fault = {
   readonly atMs: number;
   readonly kind: FaultKind;
-  /** A place in the list of servers; `other` is another one. */
+  /** The index of the target server. `other` is the index of a second server. */
   readonly server: number;
   readonly other: number;
   readonly durationMs: number;
   readonly chance: number;
 };
 
-/** The misfortunes of a seed, in order. Any part of a plan is a plan: so a failing one shrinks. */
+/** Returns a seed's faults in time order. Any subset is a valid plan, which allows shrinking. */
 export function planFor(options: SimulationOptions): Fault[] {
   const random = new Random(mix(options.seed, 2));
   const { stormMs, faultIntervalMs, faultKinds } = options;
@@ -29,7 +29,9 @@ export function planFor(options: SimulationOptions): Fault[] {
   );
 }
 
-/** Tried several times, since it must find a cluster that is whole; the others stay as they are. */
+/**
+ * Schedules four attempts at a fault that needs a healthy cluster, using a separate random stream.
+ */
 function triesOf(kind: FaultKind, options: SimulationOptions): Fault[] {
   const random = new Random(mix(options.seed, 21 + addedKinds.indexOf(kind)));
   return [0.3, 0.45, 0.6, 0.75].map(part =>

@@ -7,9 +7,8 @@ import { Network } from '../core/network.ts';
 import { mix, Random } from '../core/random.ts';
 
 /**
- * Another cluster, whose servers have the same names, and which has the same name itself. Now and
- * then the address of one of its servers is mixed up with that of its namesake: then messages reach
- * both. The two must leave each other alone.
+ * A second cluster with the same cluster name and server IDs. While an address is misrouted,
+ * messages reach both clusters. Neither cluster may be affected by the other.
  */
 export class Neighbour {
   readonly #servers: readonly SimulatedServer[];
@@ -17,7 +16,9 @@ export class Neighbour {
   readonly #random: Random;
   readonly #ours: (message: Message) => void;
   readonly #mixedUp = new Map<NodeId, number>();
-  /** The cluster is dead: only one of its servers is ever switched on again. */
+  /**
+   * Whether the cluster is decommissioned, so that only one of its servers comes back at a time.
+   */
   readonly #isDead: boolean;
 
   constructor(around: Surroundings, ids: readonly NodeId[], ours: (message: Message) => void) {
@@ -43,9 +44,12 @@ export class Neighbour {
     for (const server of this.#servers) server.start();
   }
 
-  /** Mixes up an address, once the cluster is founded; returns what ends that. */
+  /**
+   * Starts misrouting a server's messages, if the cluster is bootstrapped. Returns an undo
+   * function.
+   */
   mixUp(id: NodeId): (() => void) | undefined {
-    // Two clusters that are not founded yet are one: nobody could tell them apart.
+    // Before bootstrap there is no cluster ID, so the two clusters are indistinguishable.
     if (!this.#servers.every(({ hasJoined }) => hasJoined)) return undefined;
     for (const server of this.#servers) {
       if (this.#isDead && server.id !== id) server.crash(true);
@@ -55,12 +59,14 @@ export class Neighbour {
     return () => this.#mixedUp.set(id, (this.#mixedUp.get(id) ?? 1) - 1);
   }
 
-  /** A message of the other cluster has arrived there, and perhaps here as well. */
+  /** Also delivers a message from the main cluster here, if its address is misrouted. */
   overhear(message: Message): void {
     if (this.#isMixedUp(message)) this.#receive(message);
   }
 
-  /** When no address is mixed up any more, its servers serve like those of any other cluster. */
+  /**
+   * Whether all servers follow one leader that has committed in its term. True if decommissioned.
+   */
   get isWell(): boolean {
     if (this.#isDead) return true;
     const leader = this.#servers.find(({ isLeader }) => isLeader)?.replica;
@@ -71,7 +77,7 @@ export class Neighbour {
     );
   }
 
-  /** Nobody has changed sides. */
+  /** Checks that no server has joined the wrong cluster. */
   check(ours: readonly SimulatedServer[]): void {
     const clusterOf = ({ replica }: SimulatedServer): string | undefined =>
       replica?.config?.clusterId;
@@ -80,7 +86,7 @@ export class Neighbour {
       const clusterId = clusterOf(server);
       return clusterId !== undefined && own.has(clusterId);
     });
-    demand(strays.length === 0, `${strays[0]?.id} has gone over to another cluster`);
+    demand(strays.length === 0, `${strays[0]?.id} joined the wrong cluster`);
   }
 
   #carry(message: Message): void {

@@ -6,15 +6,15 @@ import type { Surroundings } from '../cluster/environment.ts';
 import type { SimulatedServer } from '../cluster/server.ts';
 import { mix, Random } from '../core/random.ts';
 
-/** The leader of the newest term: what it has found to be safe, is. */
+/** Returns the leader with the highest term, whose view of the membership is authoritative. */
 export function newestLeader(servers: readonly SimulatedServer[]): Replica | undefined {
   const leaders = servers.flatMap(({ replica }) => (replica?.role === 'leader' ? [replica] : []));
   return leaders.sort((a, b) => b.term - a.term)[0];
 }
 
 /**
- * A person who resizes the cluster. It knows two rules: a disk is only thrown away when the others
- * can do without it, and a server that has lost its disk comes back by a replacement.
+ * Simulates an operator who changes the membership. The operator wipes a disk only if the cluster
+ * can spare it, and brings a wiped server back with a `replace` change.
  */
 export class SimulatedOperator {
   readonly #servers: readonly SimulatedServer[];
@@ -33,16 +33,16 @@ export class SimulatedOperator {
     if (spareCount > 0 || faultKinds.includes('olderDisk')) this.#round();
   }
 
-  /** Wants something to be different about a server, and sometimes about another one as well. */
+  /** Requests a membership change for `server`, and sometimes a concurrent one for `other`. */
   change(server: SimulatedServer, other: SimulatedServer, chance: number): void {
     const leader = this.#servers.find(({ isLeader }) => isLeader);
     const asked = leader ?? server;
     const { config } = newestLeader(this.#servers) ?? asked.replica ?? {};
-    // A lost disk is replaced first: until then, the cluster may need all the others.
+    // A lost disk must be replaced first, because the cluster may need all other voters until then.
     if (config === undefined || !this.#isWhole(config)) return;
     const wanted = this.#wish(server, config, chance);
     asked.changeMembers(wanted);
-    // At the same time, perhaps to another server that believes that it leads.
+    // Send a concurrent change, possibly to another server that believes it is the leader.
     const isConcurrent = chance * 10 - Math.floor(chance * 10) < 0.5;
     if (isConcurrent && this.#isWhole(config)) {
       const second = this.#servers.findLast(({ isLeader }) => isLeader) ?? other;
@@ -62,7 +62,7 @@ export class SimulatedOperator {
     return [{ type: 'replace', id, directoryId: member.directoryId }];
   }
 
-  /** Looks after things now and then, whatever else goes wrong. */
+  /** Periodically restarts, wipes or replaces the servers that need it. */
   #round(): void {
     const { queue, now, options } = this.#around;
     for (const server of this.#servers) this.#lookAfter(server);
@@ -75,15 +75,15 @@ export class SimulatedOperator {
     if (leader?.config === undefined) return;
     const member = memberOf(leader.config, server.id);
     if (server.hasLeft) {
-      // A server that says so is believed; some start it again all the same.
+      // The server reported its removal, so wiping is safe. Some operators restart it anyway.
       if (this.#random.chance(0.5)) this.#wipe(server);
       else server.start();
     } else if (server.diskAge.isFound) {
-      // It is to be given up, as it says; some start it again all the same.
+      // The server reported an unusable directory. Some operators restart it anyway.
       if (this.#random.chance(0.7)) this.#wipe(server);
       else server.start();
     } else if (this.#isLost(server, leader)) {
-      // It says that it cannot believe what it hears, and that it is to begin anew.
+      // The server rejects the current configuration and asks the operator to wipe it.
       this.#wipe(server);
     } else if (server.isWiped && member?.directoryId !== undefined) {
       const { id } = server;
@@ -94,7 +94,9 @@ export class SimulatedOperator {
     }
   }
 
-  /** Was it removed while it slept, and has nobody whom it knows stayed? Then nobody needs it. */
+  /**
+   * Returns whether the server was removed while offline and all voters it knew have since left.
+   */
   #isLost({ replica, id, directoryId }: SimulatedServer, leader: Replica): boolean {
     const { config } = leader;
     if (config === undefined || replica?.config === undefined || !isSettled(leader)) return false;
@@ -105,19 +107,19 @@ export class SimulatedOperator {
     );
   }
 
-  /** May the disk be thrown away? All others that count are whole, and hold what is committed. */
+  /** Returns whether wiping is safe: the other voters are intact and have all committed entries. */
   #isExpendable(server: SimulatedServer): boolean {
     const leader = newestLeader(this.#servers);
     if (leader === undefined || !isSettled(leader) || leader.identity.id === server.id)
       return false;
     const { config, leadership } = leader;
     if (config === undefined || !this.#isWhole(config)) return false;
-    // Nobody else may go meanwhile: what is wanted, or waits to be, comes first.
+    // Pending membership changes must finish first, or another server could leave at the same time.
     const isQuiet = isSteady(config) && leadership?.memberRequests.length === 0;
     return isQuiet && config.members.length >= 3;
   }
 
-  /** Has no voter lost its disk? */
+  /** Returns whether every voter still has its data directory. */
   #isWhole({ members }: Config): boolean {
     return members.every(
       ({ id, directoryId, isVoter }) =>
@@ -127,8 +129,8 @@ export class SimulatedOperator {
 
   #wipe(server: SimulatedServer): void {
     this.#around.marks.note('a disk was thrown away');
-    // Its file is that of the cluster which it is to join: with one that names only servers which
-    // are as new as itself, it would found another one.
+    // List all servers in its configuration. With only empty servers listed, it would bootstrap a
+    // second cluster.
     server.wipe(this.#servers.map(({ id }) => id));
     server.start();
   }

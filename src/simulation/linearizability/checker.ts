@@ -1,30 +1,32 @@
-/** Something that a client did, with the times at which it called and was answered. */
+/** A client operation with its call and return times. */
 export type Timed<Operation> = {
   readonly calledAt: number;
-  /** Undefined: never answered. It may have happened at any time since its call, or not at all. */
+  /** Undefined if it never returned: it may take effect at any time after the call, or never. */
   readonly returnedAt: number | undefined;
   readonly operation: Operation;
 };
 
-/** What one object is, and does: all that the search has to know of it. */
+/** The sequential specification against which a history is checked. */
 export type Kind<State, Operation> = {
   readonly initial: State;
   /**
-   * What an operation makes of a state; undefined when its answer cannot come from that state. Some
-   * moment of it lies before `beforeMs`: the next answer that has no place yet.
+   * Returns the state after the operation, or undefined if its result is impossible in this state.
+   * The operation takes effect by `beforeMs`, the earliest return that is not yet linearized.
    */
   step(state: State, timed: Timed<Operation>, beforeMs: number): State | undefined;
-  /** What may become of a state by itself before a time: something expires. */
+  /**
+   * Returns the states reachable by `beforeMs` without a client operation, such as by lease expiry.
+   */
   byItself(state: State, beforeMs: number): readonly State[];
   /**
-   * It never changes anything, to go by its answer: placed as early as it can be, it forbids
-   * nothing that it would not forbid later. (A write of what is there already is no look: the same
-   * write may be what brings it back, later.)
+   * Returns whether the operation, given its result, changes no state. Linearizing such an
+   * operation as early as possible rules out no order. Rewriting the current value is not
+   * read-only, because the same write could restore that value if linearized later.
    */
   isLook(operation: Operation): boolean;
   /**
-   * The same for states from which the same may follow. What it leaves out must follow from which
-   * operations have a place, in whatever order.
+   * Returns a memoization key that is equal for equivalent states. Anything it omits must be
+   * determined by the set of linearized operations, regardless of their order.
    */
   textOf(state: State): string;
   tell(operation: Operation): string;
@@ -33,17 +35,15 @@ export type Kind<State, Operation> = {
 export type HistoryVerdict =
   | { readonly type: 'linearizable'; readonly steps: number }
   | { readonly type: 'violated'; readonly detail: string; readonly steps: number }
-  /** The budget was used up. To be taken for a failure: it proves nothing. */
+  /** The search reached its step limit. Callers must treat this as a failure. */
   | { readonly type: 'undecided'; readonly detail: string; readonly steps: number };
 
 export const stepsMaxDefault = 300_000_000;
 
 /**
- * Is there an order of the operations on one object, each at some moment between its call and its
- * answer, in which every answer is right? The search of Wing and Gong ("Testing and verifying
- * concurrent objects", 1993) with the memory of Lowe ("Testing for linearizability", 2017): what
- * was tried in vain is not tried again. Objects that have nothing to do with each other are judged
- * alone.
+ * Checks whether the history of one object is linearizable. Uses the search of Wing and Gong
+ * ("Testing and verifying concurrent objects", 1993) with the memoization of Lowe ("Testing for
+ * linearizability", 2017). Check independent objects separately.
  */
 export function judge<State, Operation>(
   kind: Kind<State, Operation>,
@@ -54,16 +54,16 @@ export function judge<State, Operation>(
   const type = search.run();
   const { steps } = search;
   if (type === 'linearizable') return { type, steps };
-  const budget = `no verdict after ${stepsMax} steps, which is all that this search may take; `;
+  const budget = `no verdict within the limit of ${stepsMax} search steps; `;
   return { type, steps, detail: (type === 'undecided' ? budget : '') + search.whereStuck };
 }
 
-/** An event of the history in a linked list; calls and answers that are placed are taken out. */
+/** A call or return event in a linked list. The events of linearized operations are unlinked. */
 type Node = {
   readonly place: number;
   readonly at: number;
   readonly isCall: boolean;
-  /** Of a call: its answer, if there is one. */
+  /** For a call event, the matching return event, if any. */
   answer: Node | undefined;
   previous: Node | undefined;
   next: Node | undefined;
@@ -73,14 +73,16 @@ type Choice<State> = { readonly stateBefore: State } & (
   | {
       readonly type: 'operation';
       readonly call: Node;
-      /** It forbids nothing: what cannot be done behind it cannot be done without it. */
+      /**
+       * Whether the operation is read-only, so that backtracking need not try alternatives to it.
+       */
       readonly isFree: boolean;
     }
-  /** What happened by itself, in the order in which the kind tells of it. */
+  /** A spontaneous transition, identified by its index in the specification's list. */
   | { readonly type: 'byItself'; readonly place: number }
 );
 
-/** Depth first: places one operation after the other, and takes the last one back when stuck. */
+/** A depth-first search that linearizes one operation at a time and backtracks when stuck. */
 class Search<State, Operation> {
   steps = 0;
   readonly #kind: Kind<State, Operation>;
@@ -90,15 +92,15 @@ class Search<State, Operation> {
   readonly #choices: Choice<State>[] = [];
   readonly #placed: Uint32Array;
   readonly #hashes: Int32Array;
-  /** Sets of placed operations, with the state that they led to, from which nothing was found. */
+  /** The visited combinations of a state and a set of linearized operations. */
   readonly #tried = new Map<string, Uint32Array[]>();
   #hash = 0;
   #state: State;
-  /** Answered operations that have no place yet. */
+  /** The number of completed operations that are not yet linearized. */
   #missing: number;
-  /** The next answer of those. */
+  /** The earliest return time among the operations that are not yet linearized. */
   #beforeMs = 0;
-  /** How far it got at best. */
+  /** The furthest point that the search reached, for the failure message. */
   #best: { missing: number; node: Node | undefined; state: State } | undefined;
 
   constructor(
@@ -125,7 +127,7 @@ class Search<State, Operation> {
         node = this.#place(node) ? this.#fromTheFirst() : node.next;
         continue;
       }
-      // The answer of an operation without a place, or the end: time may help, or was wrong before.
+      // No pending call can go next. Try a spontaneous transition, and otherwise backtrack.
       this.#noteHowFar(node);
       if (this.#letHappen(0)) {
         node = this.#fromTheFirst();
@@ -138,16 +140,15 @@ class Search<State, Operation> {
     return 'linearizable';
   }
 
-  /** The operation that has no place even where it got furthest. */
+  /** Describes the operation that blocks the longest partial linearization. */
   get whereStuck(): string {
     const { missing, node, state } = this.#best ?? { missing: this.#missing, state: this.#state };
     const answered = this.#operations.filter(({ returnedAt }) => returnedAt !== undefined).length;
     const stuck = node && this.#operations[node.place];
-    const of = `${answered - missing} of ${answered} answers have a place in the best order`;
+    const of = `linearized ${answered - missing} of ${answered} completed operations`;
     if (stuck === undefined) return of;
     return (
-      `${of}; behind them is no place for: ${this.#kind.tell(stuck.operation)} (called at ` +
-      `${stuck.calledAt}, answered at ${stuck.returnedAt}), where the state is: ` +
+      `${of}; cannot linearize: ${this.#kind.tell(stuck.operation)} (called at ` + `${stuck.calledAt}, returned at ${stuck.returnedAt}) in state: ${this.#textOf(state)}` +
       this.#textOf(state)
     );
   }
@@ -165,7 +166,7 @@ class Search<State, Operation> {
     return first;
   }
 
-  /** Lets the operation happen next, if that is possible and was not tried before. */
+  /** Linearizes the operation next, unless that is impossible or was already tried. */
   #place(call: Node): boolean {
     const timed = this.#operations[call.place];
     if (timed === undefined) return false;
@@ -173,7 +174,7 @@ class Search<State, Operation> {
     if (after === undefined) return false;
     const isSame = after === this.#state || this.#textOf(after) === this.#textOf(this.#state);
     const isAnswered = timed.returnedAt !== undefined;
-    // What changes nothing, and was not answered, need not have happened.
+    // An operation that never returned and changes nothing can be treated as not executed.
     if (isSame && !isAnswered) return false;
     const isFree = isSame && this.#kind.isLook(timed.operation);
     this.#flip(call.place);
@@ -188,7 +189,7 @@ class Search<State, Operation> {
     return true;
   }
 
-  /** The first thing, from a place on, that may happen by itself and was not tried before. */
+  /** Takes the first untried spontaneous transition at or after index `from`. */
   #letHappen(from: number): boolean {
     const all = this.#kind.byItself(this.#state, this.#beforeMs);
     for (let place = from; place < all.length; place += 1) {
@@ -201,7 +202,9 @@ class Search<State, Operation> {
     return false;
   }
 
-  /** Undoes what was chosen last, and tells where to go on looking. */
+  /**
+   * Backtracks to the latest choice with an alternative and returns the node at which to resume.
+   */
   #goBack(): Node | undefined | 'nowhere' {
     for (let choice = this.#choices.pop(); choice !== undefined; choice = this.#choices.pop()) {
       this.#state = choice.stateBefore;
@@ -245,7 +248,7 @@ class Search<State, Operation> {
   }
 }
 
-/** Calls and answers in the order of their times; at one time, calls first. */
+/** Builds the list of call and return events in time order. Calls go first on ties. */
 function listOf(operations: readonly Timed<unknown>[]): Node {
   const none = { answer: undefined, previous: undefined, next: undefined };
   const nodes: Node[] = [];
@@ -271,7 +274,7 @@ function takeOut(call: Node): void {
   if (call.answer !== undefined) unlink(call.answer);
 }
 
-/** The reverse of `takeOut`, in the reverse order: each node still knows its neighbours. */
+/** Undoes `unlinkOperation` in reverse order. Unlinked nodes still point to their neighbours. */
 function putBack(call: Node): void {
   if (call.answer !== undefined) link(call.answer);
   link(call);
@@ -287,7 +290,7 @@ function link(node: Node): void {
   if (node.previous !== undefined) node.previous.next = node;
 }
 
-/** A number for each place, so that the hash of a set is the exclusive or of its members. */
+/** Returns one Zobrist hash per operation. The hash of a set is the XOR of its members' hashes. */
 function hashesFor(count: number): Int32Array {
   const hashes = new Int32Array(count);
   let value = 0x9e3779b9 | 0;

@@ -12,7 +12,7 @@ type Open = {
   readonly operation: RegisterAction;
 };
 
-/** All requests about keys in the order in which they began and were answered. */
+/** Records single-key operations for the linearizability check. */
 export class KeyHistory {
   readonly #answered: KeyOperation[] = [];
   readonly #open = new Set<Open>();
@@ -22,13 +22,13 @@ export class KeyHistory {
     return this.#answered.length;
   }
 
-  /** A moment of its own: no two things happen at once. */
+  /** Returns a unique, increasing logical timestamp. */
   now(): number {
     this.#time += 1;
     return this.#time;
   }
 
-  /** A write is on its way: from now on it may happen. What it will see is open. */
+  /** Records the start of a write and returns a function that records its result. */
   begin(key: string, operation: RegisterAction): (done: RegisterAction) => void {
     const open = { key, calledAt: this.now(), operation };
     this.#open.add(open);
@@ -37,7 +37,7 @@ export class KeyHistory {
     };
   }
 
-  /** A read that began at `calledAt` is answered. */
+  /** Records a completed read that began at `calledAt`. */
   read(key: string, calledAt: number, saw: KeyValue): void {
     this.#add({ key, calledAt, operation: { type: 'read', saw } });
   }
@@ -46,7 +46,7 @@ export class KeyHistory {
     const open = [...this.#open].map(item => ({ ...item, returnedAt: undefined }));
     const verdict = checkKeys([...this.#answered, ...open]);
     const about = 'key' in verdict ? ` (key ${verdict.key}): ${verdict.detail}` : '';
-    demand(verdict.type === 'linearizable', `the history of the keys is ${verdict.type}${about}`);
+    demand(verdict.type === 'linearizable', `single-key linearizability is ${verdict.type}${about}`);
   }
 
   #add(operation: Open): void {

@@ -1,15 +1,15 @@
 import { unreachable } from '../../common/assert.ts';
 import { judge, type Kind, stepsMaxDefault, type Timed } from './checker.ts';
 
-/** A value of a key; undefined: there is no such key. */
+/** The value of a key, or undefined if the key does not exist. */
 export type KeyValue = string | undefined;
 
 export type RegisterAction =
   | { readonly type: 'read'; readonly saw: KeyValue }
   | { readonly type: 'write'; readonly value: KeyValue }
-  /** Adds to a whole number; `saw` is the sum, when it is known. */
+  /** Adds to an integer. `saw` is the returned sum, if known. */
   | { readonly type: 'add'; readonly by: number; readonly saw: KeyValue }
-  /** Writes when the key has the expected value; `wrote` tells whether it did, when known. */
+  /** Writes if the key has the expected value. `wrote` is the outcome, if known. */
   | {
       readonly type: 'compareAndSet';
       readonly expected: KeyValue;
@@ -17,14 +17,14 @@ export type RegisterAction =
       readonly wrote: boolean | undefined;
     };
 
-/** One request of one client about one key. */
+/** A client operation on a single key. */
 export type KeyOperation = Timed<RegisterAction> & { readonly key: string };
 
 export type KeyVerdict =
   | { readonly type: 'linearizable'; readonly operations: number; readonly steps: number }
   | { readonly type: 'violated' | 'undecided'; readonly key: string; readonly detail: string };
 
-/** Keys are independent of each other here, so each is judged alone. */
+/** Checks linearizability for each key separately, since the keys are independent. */
 export function checkKeys(
   history: readonly KeyOperation[],
   stepsMax = stepsMaxDefault,
@@ -46,13 +46,13 @@ export function checkKeys(
   return { type: 'linearizable', operations: history.length, steps };
 }
 
-/** A read that nobody saw the answer of says nothing. */
+/** Excludes reads that never returned, since they do not constrain the history. */
 const isTelling = ({ operation, returnedAt }: KeyOperation): boolean =>
   operation.type !== 'read' || returnedAt !== undefined;
 
 type Register = { readonly value: KeyValue };
 
-/** One key, which is read and written as a whole. */
+/** The sequential specification of a single key. */
 const register: Kind<Register, RegisterAction> = {
   initial: { value: undefined },
   step: (state, { operation: action, returnedAt }) => {

@@ -5,11 +5,11 @@ import type { StoreOperation, StoreTransaction, ToldOfTransaction } from './stor
 
 type Open = { readonly calledAt: number; readonly operation: StoreTransaction };
 
-/** What all clients of a cluster were told of its keys and leases; nobody else changes them. */
+/** Records key and lease operations for the linearizability check. It must include all writers. */
 export class StoreHistory {
   readonly #answered: Timed<StoreOperation>[] = [];
   readonly #open = new Set<Open>();
-  /** Leases whose number somebody was told. */
+  /** The IDs of the leases whose grant was acknowledged. */
   readonly #leases: number[] = [];
   #newestRevision = 0;
   readonly #now: () => number;
@@ -28,7 +28,7 @@ export class StoreHistory {
     return this.#leases;
   }
 
-  /** That somebody was told of. */
+  /** The highest revision that a range read has returned. */
   get newestRevision(): number {
     return this.#newestRevision;
   }
@@ -47,7 +47,10 @@ export class StoreHistory {
     return `${this.size} operations (${words.join(', ')}), ${this.#open.size} of unknown outcome`;
   }
 
-  /** It is on its way: from now on it may happen, until it is known that it never will. */
+  /**
+   * Records the start of a transaction. Its outcome is unknown until `done` or `rejected` is
+   * called.
+   */
   begin(asked: Omit<StoreTransaction, 'told'>): {
     readonly done: (told: ToldOfTransaction) => void;
     readonly rejected: () => void;
@@ -70,7 +73,7 @@ export class StoreHistory {
     this.#answered.push({ calledAt, returnedAt: this.#now(), operation });
   }
 
-  /** Answered or not, in no particular order. */
+  /** Returns all completed and pending operations, in no particular order. */
   operations(): readonly Timed<StoreOperation>[] {
     const open = [...this.#open].map(one => ({ ...one, returnedAt: undefined }));
     return [...this.#answered, ...open];
@@ -85,16 +88,16 @@ export class StoreHistory {
     const judgement = this.judge();
     const { type } = judgement;
     const why = 'detail' in judgement ? `: ${judgement.detail}` : '';
-    demand(type === 'linearizable', `the history of keys and leases is ${type}${why}`);
+    demand(type === 'linearizable', `linearizability of keys and leases is ${type}${why}`);
   }
 }
 
-/** For people who count. */
+/** Classifies an operation for the summary line. */
 function kindOf(operation: StoreOperation): string {
   if (operation.type === 'range') return operation.isPast ? 'past' : 'range';
   if (operation.type !== 'transaction') return operation.type;
   const { steps, when, told } = operation;
-  if (told?.type === 'aborted') return 'refused write';
+  if (told?.type === 'aborted') return 'aborted write';
   if (when.length > 0) return 'compareAndSet';
-  return steps.length > 1 ? 'write of several' : (steps[0]?.type ?? 'nothing');
+  return steps.length > 1 ? 'multi-key write' : (steps[0]?.type ?? 'nothing');
 }

@@ -19,17 +19,19 @@ import {
 
 type TimedOperation = Timed<StoreOperation>;
 
-/** Durations are whole milliseconds, and clocks are read one after the other. */
+/** Tolerance for durations rounded to milliseconds and for consecutive clock readings. */
 const roundingMs = 3;
 
 /**
- * Keys and leases of a cluster of which all writers are in the history. They are one object: a
- * revision counts the sets of changes of all keys, from 1 and without gap, so an answer that names
- * one says where its place is. A gap can only be filled by what was not answered, by what was not
- * told its revision, and by leases that end; several may end at one revision.
+ * The sequential specification of all keys and leases as one object. The history must include all
+ * writers.
  *
- * A lease ends by itself, at any time after the last promise that was given to anybody, and never
- * before: its time to live from the call on that was answered. All keys go with it at once.
+ * Revisions number the change sets consecutively from 1, so a response with a revision fixes that
+ * operation's position. A gap can be filled only by an operation that never returned, one that
+ * returned no revision, or a lease expiry. Several leases may expire in one revision.
+ *
+ * A lease may expire at any time after its last acknowledged TTL, counted from the call, but never
+ * earlier. Its keys are deleted atomically with it.
  */
 export class StoreKind implements Kind<StoreState, StoreOperation> {
   readonly initial = emptyStore;
@@ -74,7 +76,7 @@ export class StoreKind implements Kind<StoreState, StoreOperation> {
   byItself(state: StoreState, beforeMs: number): readonly StoreState[] {
     const states: StoreState[] = [];
     for (const [lease, { mayEndAtMs }] of state.leases) {
-      // One without keys is left alone until somebody finds it gone: who could tell?
+      // The expiry of a lease without keys is invisible, so defer it until a client observes it.
       if (mayEndAtMs > beforeMs || !hangsAnything(state, lease)) continue;
       const draft = new StoreDraft(state);
       draft.end(lease);
@@ -183,7 +185,7 @@ export class StoreKind implements Kind<StoreState, StoreOperation> {
     return { mayEndAtMs: this.#endOf(calledAt, ttlMs), sightings: 0 };
   }
 
-  /** A fast clock counts so much true time as the whole of a duration. */
+  /** Returns when a duration that starts at `fromMs` elapses on the fastest allowed clock. */
   #endOf(fromMs: number, durationMs: number): number {
     return fromMs + durationMs / (1 + this.#clockDrift) - roundingMs;
   }
@@ -194,7 +196,7 @@ function looked(
   range: Extract<StoreOperation, { readonly type: 'range' }>,
 ): StoreState | undefined {
   const { isPast, revision = state.revision } = range;
-  // What is past by now was compared when the next revision began.
+  // Reads of an earlier revision were already checked when the search moved past that revision.
   if (isPast && revision < state.revision) return state;
   if (revision !== state.revision || !isAsTold(state, range)) return undefined;
   return isPast || range.revision === undefined ? asSeen(state) : asNamed(state);
@@ -212,7 +214,9 @@ const isRight = (told: ToldOfTransaction, { succeeds, found, revision }: Outcome
   told.found.every((one, place) => one === undefined || one === found[place]) &&
   (told.revision === undefined || told.revision === revision);
 
-/** Leases that nothing hangs on may have ended unnoticed, until somebody is told that they have. */
+/**
+ * Expires the leases without keys that this operation observed as expired, if their TTL allows it.
+ */
 function withoutTheDead(
   state: StoreState,
   operation: StoreOperation,

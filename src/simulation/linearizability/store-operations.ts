@@ -1,13 +1,13 @@
-/** From `start` on; not `end` itself. */
+/** A key range from `start` (inclusive) to `end` (exclusive). */
 export type StoreRange = { readonly start: string; readonly end: string };
 
-/** A key as it was shown. */
+/** A key as returned by a range read. */
 export type StoreRow = {
   readonly key: string;
   readonly value: string;
-  /** At which it was written. */
+  /** The revision at which the key was last written. */
   readonly revision: number;
-  /** Undefined: nothing was said about it. */
+  /** The key's lease, or undefined if the response did not include it. */
   readonly lease: number | undefined;
 };
 
@@ -15,60 +15,62 @@ export type StoreStep =
   | {
       readonly type: 'put';
       readonly key: string;
-      /** No other step puts the same. */
+      /** Must be unique across all puts. */
       readonly value: string;
-      /** It goes with that lease. */
+      /** The lease to attach the key to. */
       readonly lease?: number | undefined;
-      /** It goes so long after this, on a lease of its own. */
+      /** The TTL of a private lease to create for the key. */
       readonly ttlMs?: number | undefined;
     }
   | ({ readonly type: 'delete' } & StoreRange)
   | { readonly type: 'add'; readonly key: string; readonly by: number }
   | { readonly type: 'revoke'; readonly lease: number };
 
-/** What a client was told of its transaction. */
+/** The transaction result that a client received. */
 export type ToldOfTransaction =
   | {
       readonly type: 'done';
-      /** Whether the keys had the revisions. */
+      /** Whether all revision conditions held. */
       readonly succeeded: boolean;
-      /** Of the store behind it; undefined: nothing was said about it. */
+      /**
+       * The store revision after the transaction, or undefined if the response did not include it.
+       */
       readonly revision: number | undefined;
-      /** Of each step: the sum, how many keys it has deleted, how many leases ended. */
+      /** The result of each step: the sum, or the number of deleted keys or revoked leases. */
       readonly found: readonly (string | number | undefined)[];
     }
-  /** The lease that it names is gone; it has had no effect. */
+  /** The transaction had no effect because its lease does not exist. */
   | { readonly type: 'aborted' };
 
-/** All of its steps when the keys have these revisions (0: are absent), or nothing. */
+/** Runs all steps atomically if the keys in `when` have the given revisions (0 means absent). */
 export type StoreTransaction = {
   readonly type: 'transaction';
   readonly when: readonly { readonly key: string; readonly revision: number }[];
-  /** They name one lease at most. */
+  /** The steps may refer to at most one lease. */
   readonly steps: readonly StoreStep[];
-  /** Undefined while it is not answered. */
+  /** Undefined until the client receives a response. */
   readonly told: ToldOfTransaction | undefined;
 };
 
-/** What was asked of keys and leases, and what was answered. */
+/** A key or lease request together with its response. */
 export type StoreOperation =
   | StoreTransaction
   | ({
       readonly type: 'range';
-      /** Of the past, or as it is now. */
+      /** Whether the read requested a historical revision. */
       readonly isPast: boolean;
-      /** The newest one that the answer shows; undefined: nothing was said about it. */
+      /** The revision that was read, or undefined if the response did not include it. */
       readonly revision: number | undefined;
       readonly count: number;
-      /** All keys of the range in their order; undefined: only their number was asked for. */
+      /** All keys in the range, sorted. Undefined for a count-only read. */
       readonly rows: readonly StoreRow[] | undefined;
     } & StoreRange)
   | { readonly type: 'grant'; readonly ttlMs: number; readonly lease: number }
-  /** `aliveMs` is what it has left from the moment of the request on; undefined: it is over. */
+  /** `aliveMs` is the remaining TTL counted from the call, or undefined if the lease has ended. */
   | { readonly type: 'keepAlive'; readonly lease: number; readonly aliveMs: number | undefined }
   | { readonly type: 'timeToLive'; readonly lease: number; readonly aliveMs: number | undefined };
 
-/** Leases that the operation was told are over. */
+/** Returns the leases that the operation's response reported as expired or revoked. */
 export function leasesSeenDead(operation: StoreOperation): readonly number[] {
   switch (operation.type) {
     case 'keepAlive':

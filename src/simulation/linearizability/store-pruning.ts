@@ -6,22 +6,22 @@ type Range = Extract<StoreOperation, { readonly type: 'range' }>;
 type Written = { readonly key: string; readonly value: string };
 
 /**
- * What the whole history tells of each revision, whoever was told: so the search need not go on
- * behind a guess that somebody's answer refutes later.
+ * Indexes all responses in a history by revision, so that the search can prune a branch as soon as
+ * it contradicts a later response.
  */
 export class StoreClues {
-  /** Revisions whose sets of changes were answered. */
+  /** Revisions created by acknowledged writes. */
   readonly #told = new Set<number>();
-  /** By revision: what was seen, and was written then. */
+  /** The values that readers observed, by the revision that wrote them. */
   readonly #written = new Map<number, Written[]>();
-  /** By revision: what ranges were then. */
+  /** Range read results, by revision. */
   readonly #ranges = new Map<number, Range[]>();
-  /** By revision: how many answers have named it as the newest one, and did not make it. */
+  /** For each revision, the number of non-writing operations that reported it as current. */
   readonly #looks = new Map<number, number>();
-  /** By key and value: when it was written, where somebody has seen it. */
+  /** The revision that wrote each observed `key=value` pair. */
   readonly #revisionOf = new Map<string, number>();
 
-  /** By lease: how many answers to those who asked for it have found it alive. */
+  /** For each lease, the number of responses that reported it as alive. */
   readonly #sightings = new Map<number, number>();
 
   constructor(history: readonly Timed<StoreOperation>[]) {
@@ -38,7 +38,7 @@ export class StoreClues {
     }
   }
 
-  /** Nobody is still to come who finds a lease alive that is over by then. */
+  /** Allows a lease to end only after all operations that saw it alive have been linearized. */
   allowEnds(before: StoreState, after: StoreState): boolean {
     for (const [lease, { sightings }] of before.leases) {
       const isOver = !after.leases.has(lease);
@@ -47,12 +47,12 @@ export class StoreClues {
     return true;
   }
 
-  /** Whether a change to the next revision fits to what was told of both. */
+  /** Returns whether moving to the next revision agrees with all responses about both revisions. */
   allow(before: StoreState, after: StoreState, isTold: boolean): boolean {
     const { revision } = after;
     if (!isTold && this.#told.has(revision)) return false;
     if (!this.#isAsWritten(after)) return false;
-    // Nobody will see the old state as the newest one any more: all who did have done so.
+    // Every operation that saw the old revision as current must already be linearized.
     if (before.looks !== (this.#looks.get(before.revision) ?? 0)) return false;
     return (this.#ranges.get(before.revision) ?? []).every(range => isAsTold(before, range));
   }
@@ -92,7 +92,7 @@ export class StoreClues {
     }
     for (const { key, value, revision } of range.rows ?? []) {
       listed(this.#written, revision).push({ key, value });
-      // A sum may come twice; what was put, only once.
+      // Only values written by a put are unique. An add may produce the same sum twice.
       if (puts.has(`${key}=${value}`)) this.#revisionOf.set(`${key}=${value}`, revision);
     }
   }

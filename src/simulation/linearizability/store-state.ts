@@ -3,31 +3,35 @@ import type { StoreRange, StoreRow } from './store-operations.ts';
 type Key = {
   readonly value: string;
   readonly revision: number;
-  /** 0: none. Below: one of its own. */
+  /** The lease ID: 0 for no lease, negative for a private lease. */
   readonly lease: number;
 };
 type Lease = {
   readonly ttlMs: number;
-  /** Not before then: as far as anybody was told. */
+  /** The earliest time at which the lease may expire, given the responses so far. */
   readonly mayEndAtMs: number;
-  /** So many answers to those who asked for it have found it alive. */
+  /** The number of linearized responses that reported the lease as alive. */
   readonly sightings: number;
 };
 
-/** Keys and leases between two things that happen. */
+/** The state of all keys and leases between two operations. */
 export type StoreState = {
-  /** So many sets of changes there have been. */
+  /** The number of change sets so far. */
   readonly revision: number;
   readonly keys: ReadonlyMap<string, Key>;
-  /** Those that are alive. */
+  /** The live leases, by ID. */
   readonly leases: ReadonlyMap<number, Lease>;
-  /** The number that was given to a lease last. */
+  /** The most recently granted lease ID. */
   readonly lastLease: number;
-  /** The lease that has ended just now, at the newest revision: others may end with it. */
+  /**
+   * The lease that just expired at the current revision. Others may expire in the same revision.
+   */
   readonly ended: number | undefined;
-  /** So many answers have named this revision as the newest one, and did not make it. */
+  /** The number of non-writing operations that reported this revision as current. */
   readonly looks: number;
-  /** All but the times and the looks, which follow from what has happened. */
+  /**
+   * The memoization key. It omits times and counts, which follow from the linearized operations.
+   */
   readonly text: string;
 };
 
@@ -62,7 +66,7 @@ export function keysIn(
   return [...state.keys].filter(([key]) => key >= start && (end === '' || key < end)).sort(byName);
 }
 
-/** Whether the range has these rows, and no others. */
+/** Returns whether the range contains exactly these rows. */
 export function hasRows(state: StoreState, bounds: StoreRange, rows: readonly StoreRow[]): boolean {
   const found = keysIn(state, bounds);
   const isSame = (row: StoreRow, [key, { value, revision, lease }]: [string, Key]): boolean =>
@@ -82,17 +86,17 @@ export function hasRows(state: StoreState, bounds: StoreRange, rows: readonly St
 export const hasCount = (state: StoreState, bounds: StoreRange, count: number): boolean =>
   keysIn(state, bounds).length === count;
 
-/** Somebody was told that its revision is the newest one. */
+/** Records that a response reported the state's revision as current. */
 export const asNamed = (state: StoreState): StoreState => ({
   ...asSeen(state),
   looks: state.looks + 1,
 });
 
-/** As it was, but somebody has looked: what ends from now on, ends later. */
+/** Records that a client observed the state, so that further expiries need a new revision. */
 export const asSeen = (state: StoreState): StoreState =>
   state.ended === undefined ? state : stateOf({ ...state, ended: undefined });
 
-/** A change that is being made: nobody sees it before it is whole. */
+/** A mutable copy of the store state, used to build one atomic change. */
 export class StoreDraft {
   readonly keys: Map<string, Key>;
   readonly leases: Map<number, Lease>;
@@ -116,7 +120,7 @@ export class StoreDraft {
     this.#hasNewRevision = true;
   }
 
-  /** The key has a lease of its own from now on, of which nobody knows the number. */
+  /** Writes the key with a new private lease, whose ID clients do not know. */
   putAlone(key: string, value: string, lease: Lease): void {
     this.#ownCount += 1;
     const own = -1000 * this.#revision - this.#ownCount;
@@ -134,7 +138,7 @@ export class StoreDraft {
     return found.length;
   }
 
-  /** It ends, and with it all that hangs on it. */
+  /** Ends a lease and deletes its keys. Returns 1 if the lease existed, otherwise 0. */
   end(lease: number): number {
     if (!this.leases.delete(lease)) return 0;
     this.#hasChanged = true;

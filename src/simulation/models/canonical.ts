@@ -1,4 +1,4 @@
-/** A value as text: the same for the same fields, in whatever order they were made. */
+/** Serializes a value as JSON with sorted keys, so that equal values give equal strings. */
 export const canonical = (value: unknown): string => JSON.stringify(value, sorted) ?? 'undefined';
 
 function sorted(_: string, value: unknown): unknown {
@@ -10,9 +10,12 @@ function sorted(_: string, value: unknown): unknown {
   return inOrder;
 }
 
-/** How long something still lasts is known to whoever leads, and is no part of any state. */
+/**
+ * Fields with a remaining time. They depend on the leader's clock, so the models cannot predict
+ * them.
+ */
 const lasting = ['remainingMs', 'ttlMs', 'dueInMs'];
 
-/** What an answer says of the state. */
+/** Removes the clock-dependent fields from a query result. */
 export const withoutTimes = (answer: unknown): unknown =>
   JSON.parse(JSON.stringify(answer, (key, value) => (lasting.includes(key) ? undefined : value)));

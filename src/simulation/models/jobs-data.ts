@@ -2,12 +2,12 @@ import type { Attempt, JobRecord, JobRun, JobState } from '../../machines/jobs/j
 import type { Configured, QueueSettings } from '../../machines/jobs/settings.ts';
 import { type ModelDraft, withKey } from './model-draft.ts';
 
-/** All jobs in one map; whatever else is asked of them is looked for in it. */
+/** The state of the jobs model. It has no indexes; every lookup scans all jobs. */
 export type JobsData = {
   readonly jobs: ReadonlyMap<number, JobRecord>;
   readonly bytesMax: number;
   readonly queues: ReadonlyMap<string, Configured>;
-  /** By queue and group: the token with which the group was served last. */
+  /** The token of each group's latest claim, keyed by `queue/group`. */
   readonly turns: ReadonlyMap<string, number>;
 };
 
@@ -15,7 +15,7 @@ export const jobsDataOf = (draft: ModelDraft): JobsData => draft.get('jobs');
 export const settingsIn = (draft: ModelDraft, queue: string): Partial<QueueSettings> =>
   jobsDataOf(draft).queues.get(queue)?.settings ?? {};
 
-/** Queues that are not as usual. */
+/** Returns the names of the queues that have non-default settings. */
 export const configuredIn = (draft: ModelDraft): readonly string[] => [
   ...jobsDataOf(draft).queues.keys(),
 ];
@@ -37,7 +37,7 @@ export function dropJob(draft: ModelDraft, { number }: JobRecord): void {
   draft.change<JobsData>('jobs', { jobs: withKey(jobs, number, undefined) });
 }
 
-/** In the order in which those of one state stand in line. */
+/** Sorts jobs of one state into queue order: by priority if ready, then by position. */
 export const inLine = (jobs: readonly JobRecord[]): readonly JobRecord[] =>
   jobs.toSorted((a, b) => {
     const isReady = a.state === 'ready' && b.state === 'ready';
@@ -50,11 +50,11 @@ export const isOver = ({ state }: JobRecord): boolean => ends.includes(state);
 export const waits = ({ state }: JobRecord): boolean =>
   ['blocked', 'scheduled', 'ready', 'failed'].includes(state);
 
-/** Jobs that still need to know what has become of this one. */
+/** Returns the unfinished jobs that depend on this job. */
 export const childrenOf = (draft: ModelDraft, { number }: JobRecord): readonly JobRecord[] =>
   jobsIn(draft).filter(job => !isOver(job) && job.flow?.parents.includes(number));
 
-/** Comes into a state, and to the end of its line unless it knows its place. */
+/** Moves a job to a new state, at the back of that state's queue unless `to` gives a position. */
 export function turn(
   draft: ModelDraft,
   job: JobRecord,
@@ -65,7 +65,7 @@ export function turn(
   const { keepMs = 7 * dayMs } = settingsIn(draft, job.queue);
   const isAtEnd = isOver(to as JobRecord);
   const untilMs = isAtEnd ? nowMs + keepMs : 0;
-  // It can be read for ten seconds, however few are kept.
+  // A finished job stays readable for ten seconds even when the retention count is exceeded.
   const isSurplus =
     isAtEnd && countKept(draft, job.queue, to.state) + 1 > maxKept(draft, job.queue, to.state);
   const dueAtMs = isSurplus ? Math.min(untilMs, nowMs + 10_000) : untilMs;
@@ -90,7 +90,9 @@ const countKept = (draft: ModelDraft, queue: string, state: JobState): number =>
 const maxKept = (draft: ModelDraft, queue: string, state: JobState): number =>
   (settingsIn(draft, queue).keep as Record<string, number> | undefined)?.[state] ?? 1000;
 
-/** It has rested for long enough to be read: of too many the oldest goes. */
+/**
+ * Applies retention to a finished job: deletes it if expired, or the oldest job if over the limit.
+ */
 export function endRest(draft: ModelDraft, job: JobRecord): void {
   if (job.expiresAtMs <= draft.at.nowMs) {
     letGo(draft, job);
@@ -113,7 +115,7 @@ export function letGo(draft: ModelDraft, job: JobRecord): void {
   }
 }
 
-/** What the run is when the worker has the job no more. */
+/** Returns the job's run record with the current claim moved into the attempt history. */
 export function runAfter(
   draft: ModelDraft,
   { run }: JobRecord,
@@ -127,7 +129,7 @@ export function runAfter(
   return { ...run, claim: undefined, attempts: [...run.attempts, attempt].slice(-20) };
 }
 
-/** After all attempts it is dead; before, it waits longer each time. */
+/** Fails an attempt. The job is retried with backoff, or becomes dead after its last attempt. */
 export function failIn(
   draft: ModelDraft,
   job: JobRecord,

@@ -6,14 +6,14 @@ import { jobsIn } from './jobs-data.ts';
 import type { Known } from './model.ts';
 import type { ModelDraft } from './model-draft.ts';
 
-/* What people and workers may do with jobs, now and then in vain. */
+/* Generates random job operations, some of which are meant to fail. */
 
 type OperationOf<Op extends Operation['op']> = Extract<Operation, { readonly op: Op }>;
 type NewJob = OperationOf<'jobs.add'>['jobs'][number];
 type Word = OperationOf<'jobs.settle'>['words'][number];
 
 export const queues = ['red', 'blue'] as const;
-/** Few, so that they come again. */
+/** There are few job names, so that duplicates occur. */
 const names = ['one', 'two', 'three'] as const;
 const text = (value: string): ByteString => utf8BytesOf(JSON.stringify(value));
 
@@ -46,7 +46,7 @@ export function anyNewJob(random: Random, { value, ttlMs, draft }: Known): NewJo
   };
 }
 
-/** Now and then one that was never there. */
+/** Picks parent jobs, occasionally including one that may not exist. */
 function anyParents(random: Random, draft: ModelDraft): NewJob['after'] {
   const jobs = jobsIn(draft);
   const ids = Array.from({ length: 1 + random.below(2) }, () => {
@@ -56,7 +56,7 @@ function anyParents(random: Random, draft: ModelDraft): NewJob['after'] {
   return { ids, ifDead: random.pick(['wait', 'cancel', 'run'] as const) };
 }
 
-/** One setting of a queue, or that it is as usual again. */
+/** Returns an operation that changes one queue setting or resets all of them. */
 function anySettings(random: Random, { ttlMs }: Known): OperationOf<'jobs.configure'> {
   const all = {
     isPaused: random.chance(0.2),
@@ -124,7 +124,7 @@ export function anyOperation(random: Random, known: Known): Operation {
     };
   }
   if (what < 0.6) {
-    // Now and then it asks again under an id that has got something.
+    // Sometimes reuse a claim ID, to simulate a retried request.
     const id = random.chance(0.3) ? known.holder : known.value;
     const taker = { id, worker: known.holder, queues, max: 1 + random.below(3) };
     return { op: 'jobs.claim', takers: [{ ...taker, leaseMs: undefined }] };

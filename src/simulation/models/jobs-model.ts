@@ -36,7 +36,7 @@ type NewJob = OperationOf<'jobs.add'>['jobs'][number];
 type Word = OperationOf<'jobs.settle'>['words'][number];
 type Steering = OperationOf<'jobs.steer'>['action'];
 
-/** What somebody says of the rules; then what the queue says; then what is usual. */
+/** Resolves a job's rules. Its own values override the queue's, which override the defaults. */
 function rulesIn(draft: ModelDraft, { queue, rules }: NewJob): JobRules {
   const ofQueue = settingsIn(draft, queue).rules;
   const said = [rules, ofQueue].map(given =>
@@ -101,7 +101,7 @@ function addAll(draft: ModelDraft, jobs: readonly NewJob[]) {
   return { jobs: added };
 }
 
-/** The job of a queue that comes next, if one may be handed out. */
+/** Returns the next job to claim from a queue, or undefined if none is available. */
 function nextIn(draft: ModelDraft, queue: string): JobRecord | undefined {
   const all = jobsIn(draft).filter(job => job.queue === queue);
   const claimed = all.filter(({ state }) => state === 'claimed');
@@ -194,7 +194,9 @@ function obeyed(draft: ModelDraft, job: JobRecord, said: Word): void {
   }
 }
 
-/** Who had it last may say the same again; everybody else comes too late. */
+/**
+ * Returns the outcome for a claim that has ended. Only a repeat of its final request is accepted.
+ */
 function told(job: JobRecord, said: Word): 'accepted' | 'cancelled' | 'stale' {
   const last = job.run.attempts.at(-1);
   const isLast = last?.token === said.token;
@@ -260,7 +262,9 @@ function steerIn(draft: ModelDraft, action: Steering, id: string) {
 const endOf = (job: JobRecord): number =>
   Math.min(...[job.dueAtMs, waits(job) ? job.expiresAtMs : 0].filter(atMs => atMs > 0));
 
-/** The job to which something happens by itself now: what ends goes before what begins. */
+/**
+ * Returns the next job whose timer is due. Deadlines take precedence over scheduled start times.
+ */
 function nextDue(draft: ModelDraft): JobRecord | undefined {
   const { nowMs, wallMs } = draft.at;
   const [over] = jobsIn(draft)
@@ -272,7 +276,7 @@ function nextDue(draft: ModelDraft): JobRecord | undefined {
   return over ?? begins;
 }
 
-/** Who has waited for a job that is at rest now hears of it, in the order of the numbers. */
+/** Updates the blocked children of a finished job, in order of job number. */
 function tellIn(draft: ModelDraft, parent: JobRecord): void {
   putJob(draft, { ...parent, tellsFrom: 0 });
   for (const child of childrenOf(draft, parent)) {
@@ -308,7 +312,7 @@ function tellAll(draft: ModelDraft): void {
   for (let parent = next(); parent !== undefined; parent = next()) tellIn(draft, parent);
 }
 
-/** A job is at one place of one line, and its last worker has the greatest token. */
+/** The reference model of the jobs state machine. */
 export const jobsModel: MachineModel<'jobs'> = {
   name: 'jobs',
   create: (): JobsData => ({

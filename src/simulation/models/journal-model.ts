@@ -11,9 +11,9 @@ type BatchData = {
 };
 type JournalData = {
   readonly lastSeq: number;
-  /** All that were ever posted, later ones included: one map for all states of a log. */
+  /** All batches, including later ones, because all versions of the state share this map. */
   readonly batches: Map<string, BatchData>;
-  /** Of this transaction. */
+  /** The batches appended by the current transaction. */
   readonly posted: readonly { readonly batch: BatchData; readonly objects: readonly string[] }[];
 };
 
@@ -26,7 +26,7 @@ function batchIn(draft: ModelDraft, batchId: string): Omit<BatchData, 'batchId'>
 }
 const nowhere = { first: 0, last: 0, term: 0, index: 0 };
 
-/** Objects that were posted together stand together, in the order of the log. */
+/** The reference model of the journal. Batches are contiguous and follow log order. */
 export const journalModel: MachineModel<'journal'> = {
   name: 'journal',
   create: (): JournalData => ({ lastSeq: 0, batches: new Map(), posted: [] }),

@@ -6,7 +6,7 @@ export type KeyData = {
   readonly version: number;
   readonly createRevision: number;
   readonly modRevision: number;
-  /** 0: none. */
+  /** The lease ID, or 0 for no lease. */
   readonly lease: number;
 };
 export type LockData = {
@@ -26,11 +26,11 @@ export type KeysData = {
   readonly lines: ReadonlyMap<string, readonly WaiterData[]>;
   readonly revision: number;
   readonly oldest: number;
-  /** So many change sets are kept. */
+  /** The maximum number of revisions to retain. */
   readonly setsMax: number;
-  /** The transaction has changed something. */
+  /** Whether the current transaction has changed anything. */
   readonly isTouched: boolean;
-  /** The keys that it has changed, in the order in which it first did. */
+  /** The keys changed by the current transaction, in order of first change. */
   readonly touched: readonly string[];
 };
 
@@ -47,7 +47,7 @@ export const noKeys: KeysData = {
 
 export const keysDataOf = (draft: ModelDraft): KeysData => draft.get('keys');
 
-/** The revision of what the transaction has changed, or the newest one. */
+/** Returns the current revision, including the changes of the transaction in progress. */
 export function revisionIn(draft: ModelDraft): number {
   const { revision, isTouched } = keysDataOf(draft);
   return revision + (isTouched ? 1 : 0);
@@ -91,7 +91,7 @@ export const rowsIn = (keys: ReadonlyMap<string, KeyData>, { start, end }: Bound
     .filter(([key]) => key >= start && (end === '' || key < end))
     .sort(([a], [b]) => (a < b ? -1 : 1));
 
-/** As it is told. */
+/** Converts a row to the item format used in responses. */
 export const itemOf = ([key, record]: Row, withValue: boolean, ttlMs?: number) => ({
   key,
   value: withValue ? record.value : undefined,
@@ -105,7 +105,7 @@ export const itemOf = ([key, record]: Row, withValue: boolean, ttlMs?: number) =
   token: undefined,
 });
 
-/** With no more of the past than its limit allows: a fifth less, once it is too much. */
+/** Compacts the history to 80% of its limit once it exceeds the limit. */
 export function trim(draft: ModelDraft): void {
   const { revision, oldest, setsMax } = keysDataOf(draft);
   if (revision - oldest <= setsMax) return;

@@ -29,7 +29,7 @@ type RangeQuery = Bounds & {
   readonly countOnly: boolean;
 };
 
-/** What a key hangs on after a put. A lease of its own goes on, and has its full time again. */
+/** Returns the key's lease after a put. A put with a TTL renews an existing private lease. */
 function hungOn(draft: ModelDraft, before: KeyData | undefined, { ttlMs, lease }: Hold): number {
   draft.demand(ttlMs === undefined || lease === undefined, 'ttlAndLease');
   if (lease !== undefined) {
@@ -49,7 +49,7 @@ const related = <T extends string | number>(left: T, is: string, right: T): bool
   return is === '<' ? left < right : left > right;
 };
 
-/** For each key of the range; one without keys is like a key that is absent. */
+/** Tests a predicate on every key in the range. An empty range is treated as one absent key. */
 function holdsForAll(
   draft: ModelDraft,
   bounds: Bounds,
@@ -156,7 +156,7 @@ export const keysModel: MachineModel<'keys'> = {
   question: anyQuestion,
 };
 
-/** What a range is now; of the past the chronicle knows. */
+/** Reads a range at the current revision. `StateChecker` handles historical reads. */
 function rangeAsTold(draft: ModelDraft, { limit, withValues, countOnly, ...bounds }: RangeQuery) {
   const { keys, revision, oldest } = keysDataOf(draft);
   const rows = rowsIn(keys, bounds);
@@ -177,7 +177,7 @@ const locks = ['l0', 'l1'] as const;
 
 export const anyName = (random: Random) => utf8BytesOf(random.pick(names));
 
-/** One key, or those from one to another, or all of them. */
+/** Returns a random range that covers one key or several. */
 function anyBounds(random: Random) {
   const start = anyName(random);
   const ends = [`${start}\0`, `${start}\0`, anyName(random), 'y'] as const;
@@ -200,7 +200,7 @@ function anyOperation(random: Random, known: Known): Operation {
   return anyLockOperation(random, known);
 }
 
-/** A lease of its own, or one that others share, or none. */
+/** Chooses a private lease, a shared lease or no lease. */
 function anyHold(random: Random, known: Known, canBeNone: boolean): Hold {
   const hasTime = known.ttlMs > 0;
   if (!hasTime || (canBeNone && random.chance(0.4))) return { ttlMs: undefined, lease: undefined };
@@ -222,7 +222,7 @@ function anyPut(random: Random, known: Known): Operation {
   };
 }
 
-/** The token under which a lock is held, or another one. */
+/** Usually returns the lock's current fencing token, and otherwise a random token. */
 function anyToken(random: Random, { draft }: Known, lock: string): number {
   const held = keysDataOf(draft).locks.get(lock);
   return held !== undefined && random.chance(0.7) ? held.token : random.below(draft.token + 2);

@@ -49,14 +49,14 @@ export function grantIn(draft: ModelDraft, ttlMs: number, isPrivate: boolean): n
   return lease;
 }
 
-/** A lease that is there. */
+/** Returns a lease, or aborts the transaction if it does not exist. */
 export function leaseIn(draft: ModelDraft, lease: number): LeaseData {
   const known = grantedIn(draft).get(lease);
   if (known === undefined) throw new ModelAborted('leaseNotFound');
   return known;
 }
 
-/** A lease that somebody names. */
+/** Returns a lease specified by a client, or aborts if it is missing or private. */
 export function namedIn(draft: ModelDraft, lease: number): LeaseData {
   const known = leaseIn(draft, lease);
   draft.demand(!known.isPrivate, 'leaseIsPrivate');
@@ -68,7 +68,7 @@ export function renewIn(draft: ModelDraft, lease: number, ttlMs?: number): void 
   put(draft, lease, { ...known, ttlMs: ttlMs ?? known.ttlMs, renewals: known.renewals + 1 });
 }
 
-/** All of them are over before anybody hears of one. */
+/** Removes all the given leases before notifying the other models. Returns how many existed. */
 export function endIn(draft: ModelDraft, leases: readonly number[]): number {
   const ending = [...new Set(leases)].filter(lease => grantedIn(draft).has(lease));
   for (const lease of ending) put(draft, lease, undefined);
@@ -80,7 +80,7 @@ export function endPrivateIn(draft: ModelDraft, lease: number): void {
   if (grantedIn(draft).get(lease)?.isPrivate) endIn(draft, [lease]);
 }
 
-/** Often one that is there; now and then one that is gone, or was never there. */
+/** Usually returns a live lease ID, and occasionally an expired or unknown one. */
 export function anyLease(random: Random, { draft }: Known): number {
   const there = [...grantedIn(draft).keys()];
   return there[random.below(there.length + 1)] ?? 1 + random.below(draft.token + 1);

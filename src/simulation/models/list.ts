@@ -1,4 +1,4 @@
-/* What the simulator knows of each machine. A new machine is a file of its own and a line here. */
+/* The reference models. For a new state machine, write a model and export it here. */
 
 export { jobsModel } from './jobs-model.ts';
 export { journalModel } from './journal-model.ts';

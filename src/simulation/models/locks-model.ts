@@ -22,7 +22,7 @@ const lineOf = (draft: ModelDraft, lock: string): readonly WaiterData[] =>
 const held = (draft: ModelDraft, lock: string): LockData | undefined =>
   keysDataOf(draft).locks.get(lock);
 
-/** The lock, for whoever holds it under this token. */
+/** Returns the lock if it is held with this fencing token, and otherwise aborts the transaction. */
 function heldUnder(draft: ModelDraft, lock: string, token: number): LockData {
   const found = held(draft, lock);
   if (found?.token !== token) throw new ModelAborted('staleToken');
@@ -43,7 +43,7 @@ function free(draft: ModelDraft, lock: string): void {
   touch(draft, { locks: withKey(keysDataOf(draft).locks, lock, undefined) });
 }
 
-/** The first of the line whose lease lives has the lock now, with its full time. */
+/** Grants the lock to the first waiter with a live lease and renews that lease. */
 function passOn(draft: ModelDraft, lock: string): void {
   const line = lineOf(draft, lock);
   const next = line.find(({ lease }) => grantedIn(draft).has(lease));
@@ -58,7 +58,7 @@ function passOn(draft: ModelDraft, lock: string): void {
   renewIn(draft, lease);
 }
 
-/** The lease that a lock or a place in a line hangs on from now on: of two the longer one. */
+/** Returns the lease for a lock holder or waiter: the longer of the existing and requested ones. */
 function hung(draft: ModelDraft, before: number | undefined, hold: Hold): number {
   const { ttlMs = 0, lease } = hold;
   const wantedMs = lease === undefined ? ttlMs : namedIn(draft, lease).ttlMs;
@@ -100,7 +100,7 @@ function waitInLine(draft: ModelDraft, lock: string, holder: string, hold: Hold)
   return { ...answered(draft, lease), token: undefined, ticket, ahead };
 }
 
-/** What hung on a lease that has ended is free; it is passed on in the order of the names. */
+/** Removes an ended lease's waiters and locks, then passes the locks on in order of name. */
 export function locksOfLeaseEnded(draft: ModelDraft, lease: number): void {
   const { lines, locks } = keysDataOf(draft);
   for (const [lock, line] of lines) {
@@ -163,7 +163,7 @@ export const lockOperations: LockOperations = {
 export const isHeldUnder = (draft: ModelDraft, lock: string, token: number): boolean =>
   held(draft, lock)?.token === token;
 
-/** Who holds a lock, and the first of those who wait. */
+/** Returns a lock's holder and its first `limit` waiters. */
 export function lockAsTold(
   { locks, lines }: KeysData,
   { lock: name, limit }: { readonly lock: string; readonly limit: number },

@@ -1,7 +1,7 @@
 import { cutText } from '../../common/codec/byte-string.ts';
 import { reasonMaxBytes } from '../../machines/contract/draft.ts';
 
-/** A transaction of the models has no effect, for this reason. */
+/** Thrown by a reference model to abort the current transaction. */
 export class ModelAborted extends Error {
   override readonly name = 'ModelAborted';
   readonly reason: string;
@@ -19,13 +19,13 @@ export type ModelMoment = {
   readonly wallMs: number;
 };
 
-/** States by the names of their models, and the last token that was given out. */
+/** The state of each model by name, and the last token issued. */
 export type ModelStates = {
   readonly states: Readonly<Record<string, object>>;
   readonly token: number;
 };
 
-/** What a transaction has made so far of the states of all models. */
+/** A transaction's working copy of the state of all reference models. */
 export class ModelDraft {
   readonly at: ModelMoment;
   states: Readonly<Record<string, object>>;
@@ -65,7 +65,7 @@ export class ModelDraft {
   }
 }
 
-/** The map with one key more, or another value under it; or, with undefined, without it. */
+/** Returns a copy of the map with `key` set to `value`, or deleted if `value` is undefined. */
 export function withKey<Key, Value>(
   map: ReadonlyMap<Key, Value>,
   key: Key,

@@ -11,7 +11,7 @@ import type { ModelDraft, ModelStates } from './model-draft.ts';
 import { draftAt, emptyStates, passed, resultOf } from './model-transaction.ts';
 import { models } from './models.ts';
 
-/** What an entry must do for one caller. */
+/** The expected result of one request in a log entry. */
 export type ModelItem = {
   readonly session: number;
   readonly sequence: number;
@@ -19,7 +19,7 @@ export type ModelItem = {
   readonly hadEffect: boolean;
 };
 
-/** One transaction of an entry that has passed, with the states before and after it. */
+/** A successful transaction, with the states before and after it. */
 export type ModelStep = {
   readonly isOfLeader: boolean;
   readonly before: ModelDraft;
@@ -42,8 +42,8 @@ type ModelUse = {
 const nothing: ModelEntry = { applied: [], steps: [] };
 
 /**
- * The log as the models read it: what must come of each entry. Nothing is forgotten here, for no
- * seed lasts as long as anything is promised to be remembered.
+ * Applies log entries to the reference models to compute the expected results. Sessions and
+ * idempotency keys never expire here, because every run is shorter than their retention periods.
  */
 export class ModelLog {
   #now: ModelStates = emptyStates();
@@ -57,14 +57,14 @@ export class ModelLog {
   #usesBytes = 0;
   #usesMaxBytes = stateLimits.idempotency.maxBytes;
 
-  /** Entries come in the order of the log. */
+  /** Applies an entry. Must be called in log order. */
   apply(entry: Entry): ModelEntry {
     const done = entry.kind === 'noop' ? nothing : this.#command(entry);
     this.#history[entry.index] = { ...this.#now, ...this.#clock };
     return done;
   }
 
-  /** The states behind an entry; of the newest one, if it is not named. */
+  /** Returns the state after the entry at `index`, which defaults to the last entry. */
   at(index = this.#history.length - 1): ModelDraft | undefined {
     const then = this.#history[index];
     return then && draftAt({ term: 0, index, nowMs: then.nowMs, wallMs: then.wallMs }, then);
@@ -83,7 +83,9 @@ export class ModelLog {
     return { applied, steps: [...due, ...steps] };
   }
 
-  /** What is due happens before anything else of the entry: no seed makes more than fits in one. */
+  /**
+   * Runs due timers before the entry's command. No run reaches the real limit on timers per entry.
+   */
   #passTime(entry: Entry): readonly ModelStep[] {
     const before = this.#draftAt(entry);
     const after = this.#draftAt(entry);
@@ -171,7 +173,7 @@ export class ModelLog {
     return { type: 'remembered', result, term, index, isReplay: false, windowMs };
   }
 
-  /** All of it or nothing: then there is no step. */
+  /** Runs a transaction atomically. An aborted transaction produces no step. */
   #transact(
     entry: Entry,
     transaction: Transaction,
@@ -182,7 +184,7 @@ export class ModelLog {
     const result = resultOf(after, transaction);
     if (result.type === 'aborted') return { result, steps: [] };
     this.#now = passed(after);
-    // What was posted is seen in the draft, and no more behind it.
+    // Return the draft, because committing clears the list of appended journal batches.
     return { result, steps: [{ isOfLeader, before, after }] };
   }
 }

@@ -3,9 +3,9 @@ import type { Transaction, TransactionResult } from '../../machines/runtime/tran
 import { ModelAborted, ModelDraft, type ModelMoment, type ModelStates } from './model-draft.ts';
 import { models } from './models.ts';
 
-/* All models as one: what must come of a transaction or a query across them. */
+/* Runs transactions and queries across all reference models. */
 
-/** Before anything stands in the log. */
+/** Returns the state of all models for an empty log. */
 export const emptyStates = (): ModelStates => ({
   states: Object.fromEntries(models.map(model => [model.name, model.create()])),
   token: 0,
@@ -20,11 +20,11 @@ function leaseEnded(draft: ModelDraft, lease: number): void {
 
 const modelOf = (name: string) => {
   const model = models.find(one => name.startsWith(`${one.name}.`));
-  if (model === undefined) throw new RangeError(`no model knows ${name}`);
+  if (model === undefined) throw new RangeError(`no reference model handles ${name}`);
   return model;
 };
 
-/** Of one that is aborted the draft is of no use any more. */
+/** Runs a transaction on the draft. The caller must discard the draft if the transaction aborts. */
 export function resultOf(
   draft: ModelDraft,
   { compare, success, failure }: Transaction,
@@ -42,7 +42,7 @@ export function resultOf(
   return { type: 'done', succeeded, answers } as TransactionResult;
 }
 
-/** The states once the transaction of the draft has passed. */
+/** Commits the draft's transaction and returns the resulting state. */
 export function passed(draft: ModelDraft): ModelStates {
   const after = draftAt(draft.at, draft);
   for (const model of models) model.passed(after);
@@ -52,12 +52,12 @@ export function passed(draft: ModelDraft): ModelStates {
 const holds = (draft: ModelDraft, condition: Condition): boolean =>
   modelOf(condition.on).conditions[condition.on]?.(draft, condition as never) ?? false;
 
-/** The answer, with its kind. Throws ModelAborted. */
+/** Runs one operation and returns its result, tagged with `op`. May throw `ModelAborted`. */
 export const operate = (draft: ModelDraft, operation: Operation): object => ({
   ...modelOf(operation.op).operations[operation.op]?.(draft, operation as never),
   op: operation.op,
 });
 
-/** What the answer to a query must be; undefined when no model says. */
+/** Returns the expected result of a query, or undefined if the model does not implement it. */
 export const answerOf = (draft: ModelDraft, name: string, query: object): unknown =>
   modelOf(name).queries[name]?.(draft, query as never);

@@ -2,28 +2,28 @@ import type { Answer, Condition, Operation } from '../../machines/runtime/regist
 import type { Random } from '../core/random.ts';
 import type { ModelDraft } from './model-draft.ts';
 
-/** What a client knows when it draws what to do: more than a real one could, and not all true. */
+/** Input for generating random operations. It exposes model state that a real client cannot see. */
 export type Known = {
-  /** Who it is, to others. */
+  /** The client's name as a lock holder or worker. */
   readonly holder: string;
-  /** Of its own: nobody else writes the same. */
+  /** A unique value to write. */
   readonly value: string;
-  /** What it makes lives so long. */
+  /** The base TTL for generated leases and jobs. */
   readonly ttlMs: number;
-  /** The states of all models as of the newest entry. */
+  /** The state of all models after the last committed entry. */
   readonly draft: ModelDraft;
 };
 
 type OpOf<Name extends string> = Extract<Operation['op'], `${Name}.${string}`>;
 type OnOf<Name extends string> = Extract<Condition['on'], `${Name}.${string}`>;
 
-/** A query, and what the answer to it must be. */
+/** A query name and its arguments. */
 export type Question = { readonly name: string; readonly query: object };
 
 /**
- * What the simulator knows of one machine, as a reader of the docs would: plain data, copied when
- * it changes, and searched from one end to the other. It draws what clients do with the machine,
- * and says what must come of it. An operation that is left out is a compile error.
+ * The reference model of a state machine: a naive implementation of its documented behaviour, using
+ * immutable data and linear scans. It generates random operations and computes their expected
+ * results. Omitting an operation is a compile error.
  */
 export type MachineModel<Name extends string> = Omit<
   AnyModel,
@@ -44,20 +44,20 @@ export type MachineModel<Name extends string> = Omit<
   };
 };
 
-/** A model as the others see it. */
+/** A reference model without its machine-specific types. */
 export type AnyModel = {
   readonly name: string;
   create(): object;
   readonly operations: Readonly<Record<string, (draft: ModelDraft, operation: never) => object>>;
   readonly conditions: Readonly<Record<string, (draft: ModelDraft, condition: never) => boolean>>;
-  /** Answers of the state alone, by the full names of the queries. */
+  /** Queries that depend only on the state, keyed by full name, such as `keys.range`. */
   readonly queries: Readonly<Record<string, (draft: ModelDraft, query: never) => unknown>>;
-  /** Time has passed: what is due by now happens. */
+  /** Runs the timers that are due at the draft's time. */
   due(draft: ModelDraft): void;
   leaseEnded(draft: ModelDraft, lease: number): void;
-  /** A transaction has passed: what it has done has happened. */
+  /** Finalizes the state after a successful transaction. */
   passed(draft: ModelDraft): void;
-  /** Something that somebody may want done. */
+  /** Generates a random operation. */
   operation(random: Random, known: Known): Operation;
   condition(random: Random, known: Known): Condition | undefined;
   question(random: Random, known: Known): Question;

@@ -4,5 +4,5 @@ import type { AnyModel, MachineModel } from './model.ts';
 
 type Complete = { readonly [Name in MachineName as `${Name}Model`]: MachineModel<Name> };
 
-/** In the order of their names. A machine without a model is a compile error. */
+/** All reference models, sorted by name. A state machine without a model is a compile error. */
 export const models: readonly AnyModel[] = Object.values(list satisfies Complete);

@@ -16,7 +16,7 @@ const set = (draft: ModelDraft, id: string, scheduled: Scheduled | undefined): v
     schedules: withKey(schedulesOf(draft), id, scheduled),
   });
 
-/** By their ids. */
+/** Returns all schedules, sorted by ID. */
 export const schedulesIn = (draft: ModelDraft): readonly Scheduled[] =>
   [...schedulesOf(draft).values()].sort((a, b) => (a.id < b.id ? -1 : 1));
 
@@ -40,7 +40,7 @@ function fireOne(draft: ModelDraft, id: string, slotMs: number): void {
 const ids = ['hourly', 'daily'] as const;
 const anyId = ({ value }: Known): string => ids[value.length % 2] ?? 'hourly';
 
-/** No slot of a schedule counts twice. */
+/** The reference model of job schedules. Each scheduled time fires at most once. */
 export const schedulesModel: MachineModel<'schedules'> = {
   name: 'schedules',
   create: (): SchedulesData => ({ schedules: new Map() }),

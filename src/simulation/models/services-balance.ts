@@ -3,7 +3,7 @@ import { supersede } from './services-lifecycle.ts';
 
 const never = Number.NEGATIVE_INFINITY;
 
-/** Moves one service to the node with the least load, when loads have differed for long. */
+/** Moves one instance to the least loaded node after a sustained load imbalance. */
 export function evenOut(now: ServicesNow): void {
   const { nowMs } = now.draft.at;
   const { levels, afterMs, quietMs } = now.policy.balancing;
@@ -42,7 +42,7 @@ export function evenOut(now: ServicesNow): void {
     })
     .sort((a, b) => a.score - b.score);
   if (best === undefined) return;
-  // Only what waits keeps the reason, and none of these does.
+  // The reason can be empty: only stop-first replacements store it, and those are excluded above.
   supersede(now, best.wanted, best.one, node => node === to, '');
   now.balance = { unevenSinceMs: undefined, last: { from, to, atMs: nowMs } };
 }

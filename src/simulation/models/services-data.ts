@@ -22,13 +22,13 @@ const nowhere: readonly Instance['state'][] = ['pending', 'failed', 'stopped'];
 export const isGoing = ({ state }: Instance): boolean => away.includes(state);
 export const isNowhere = ({ state }: Instance): boolean => nowhere.includes(state);
 
-/** Why the unit can run nowhere. */
+/** Builds the message that explains why no node can run the unit. */
 export const againstAll = (scores: readonly NodeScore[]): Instance['message'] => {
   const all = scores.map(({ node, why }) => `${node}: ${why}`);
   return utf8BytesOf(all.join('; ') || 'no server runs services');
 };
 
-/** All services, as something that is changed where it stands; and put back at the end. */
+/** A mutable copy of the services state. `commit` writes it back to the draft. */
 export class ServicesNow {
   readonly deployments: Map<string, Deployment>;
   readonly nodes: Map<string, ServiceNode>;
@@ -55,7 +55,7 @@ export class ServicesNow {
     });
   }
 
-  /** After a change of what is wanted, nobody waits because of what failed before. */
+  /** Resets the failure backoff of the matching instances after the desired state changes. */
   pardon(isMeant: (one: Instance) => boolean): void {
     for (const one of this.instances) {
       if (!isMeant(one)) continue;
@@ -65,7 +65,7 @@ export class ServicesNow {
     }
   }
 
-  /** In the order of their names. */
+  /** All instances, sorted by ID. */
   get instances(): readonly Instance[] {
     return [...this.#instances.values()].sort((a, b) => (a.id < b.id ? -1 : 1));
   }
@@ -105,7 +105,7 @@ export class ServicesNow {
     };
   }
 
-  /** The node that the unit would go to, of some; and what is to be said of each. */
+  /** Scores the candidate nodes for a unit and returns all scores and the best node. */
   choose(
     { of, unit }: WantedUnit,
     replica: number,
@@ -129,7 +129,7 @@ export class ServicesNow {
     return judge(nodes, tallyOf, { deployment: of, unit, replica, isMeant }, this.policy.weights);
   }
 
-  /** It runs other services than its unit has now, or its unit is gone. */
+  /** Returns whether the instance's unit was removed or now has a different set of services. */
   isOther(one: Instance): boolean {
     const now = this.wantedFor(one)?.unit.services ?? [];
     return (
@@ -137,14 +137,14 @@ export class ServicesNow {
     );
   }
 
-  /** An older one that runs a service of the unit. */
+  /** Returns an outdated instance that still runs one of the unit's services. */
   holder({ of, unit }: WantedUnit): Instance | undefined {
     return this.instances
       .filter(one => one.deployment === of && !isNowhere(one) && this.isOther(one))
       .find(one => one.services.some(service => unit.services.includes(service)));
   }
 
-  /** On a node of the first kind that can take it, or else of the next kind; or nowhere. */
+  /** Places an instance, trying each node filter in order. It stays pending if no node fits. */
   place(
     wanted: WantedUnit,
     one: Instance,

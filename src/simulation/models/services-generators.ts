@@ -7,7 +7,7 @@ import type { Random } from '../core/random.ts';
 import type { Known } from './model.ts';
 import { ServicesNow } from './services-data.ts';
 
-/* What people, agents and a leader may say of services, now and then in vain. */
+/* Generates random service operations for users, agents and the leader. Some are meant to fail. */
 
 type Op<Name extends Operation['op']> = Extract<Operation, { readonly op: Name }>;
 
@@ -16,7 +16,7 @@ const unitNames = ['web', 'store'] as const;
 export const nodeNames = ['n0', 'n1', 'n2'] as const;
 const by = 'somebody';
 const published = { host: '127.0.0.1', service: 'web', target: 80 };
-/** The first belongs to the system; others may be taken. */
+/** Port 80 is privileged and always rejected. The others may conflict between deployments. */
 const ports = [80, 8080, 8081, 8082, 8083, 8084] as const;
 
 export function anyUnit(random: Random, name: string, ttlMs: number): Unit {
@@ -41,7 +41,7 @@ export function anyUnit(random: Random, name: string, ttlMs: number): Unit {
 export function anyDeployment(random: Random, { ttlMs }: Known): Op<'services.deploy'> {
   const units = unitNames.filter(() => random.chance(0.8));
   const [first] = units;
-  // Now and then they belong together, and one unit runs them all.
+  // Sometimes group all services into a single unit.
   const isOne = first !== undefined && random.chance(0.2);
   const together = isOne ? [{ ...anyUnit(random, first, ttlMs), services: [...unitNames] }] : [];
   return {
@@ -100,7 +100,7 @@ function anyReport(random: Random, one: Instance): Op<'services.report'> {
   };
 }
 
-/** One begins, or goes; now and then the one before is heard late. */
+/** Returns an operation that starts or stops an agent, sometimes with a wrong epoch. */
 function anyAgent(random: Random, { draft }: Known): Operation {
   const node = random.pick(nodeNames);
   if (random.chance(0.5)) return { op: 'services.begin', node };
@@ -108,7 +108,7 @@ function anyAgent(random: Random, { draft }: Known): Operation {
   return { op: 'services.leave', node, epoch: agentEpoch + (random.chance(0.3) ? 1 : 0) };
 }
 
-/** Whatever may be said of services by anybody. */
+/** Returns a random operation from a user, an agent or the leader. */
 export function anyServiceOperation(random: Random, known: Known): Operation {
   const one = anyInstance(random, known);
   const what = random.next();
@@ -120,13 +120,13 @@ export function anyServiceOperation(random: Random, known: Known): Operation {
 
 function anyInstance(random: Random, { draft }: Known): Instance | undefined {
   const instances = new ServicesNow(draft).instances.filter(({ epoch }) => epoch > 0);
-  // Successors are few, and much depends on what becomes of them.
+  // Prefer replacement instances, which are rare but exercise many transitions.
   const successor = instances.find(({ replaces }) => replaces !== undefined);
   if (successor !== undefined && random.chance(0.3)) return successor;
   return instances[random.below(instances.length + 0.01)];
 }
 
-/** What people want. */
+/** Returns a random user operation, such as deploy, scale or move. */
 export function anyWish(random: Random, known: Known): Operation {
   const name = random.pick(deployments);
   const service = random.pick(unitNames);

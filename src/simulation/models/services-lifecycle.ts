@@ -9,7 +9,7 @@ import {
   type WantedUnit,
 } from './services-data.ts';
 
-/* What becomes of instances: by themselves, by what is told of them, and by what is wanted. */
+/* Models how timers, agent reports and the desired state change service instances. */
 
 const anywhere = (): boolean => true;
 const there = (node: string | undefined) => (name: string) => name === node;
@@ -20,7 +20,7 @@ export function letGo(now: ServicesNow, one: Instance): void {
   else if (one.state !== 'stopping') now.put({ ...one, state: 'stopping', dueAtMs: 0 });
 }
 
-/** Begins to put another one in its place; whether there is a node for it. */
+/** Starts replacing an instance on a candidate node. Returns whether the replacement started. */
 export function supersede(
   now: ServicesNow,
   wanted: WantedUnit,
@@ -32,7 +32,9 @@ export function supersede(
   return takeOver(now, wanted, one, { best, isMeant, why });
 }
 
-/** The same, wherever it is best: a volume stays where it is, if it can. */
+/**
+ * Starts replacing an instance on the best node. A stop-first unit prefers to stay with its volume.
+ */
 function renew(now: ServicesNow, wanted: WantedUnit, one: Instance, why: string): boolean {
   const found =
     wanted.unit.order === 'startFirst'
@@ -70,7 +72,7 @@ function takeOver(
   return true;
 }
 
-/** One step towards what is wanted, in every unit. */
+/** Moves every unit one step towards its desired state. */
 export function tidyUp(now: ServicesNow): void {
   const wanted = [...now.deployments.values()]
     .sort((a, b) => (a.name < b.name ? -1 : 1))
@@ -98,7 +100,7 @@ function tidyUnit(now: ServicesNow, wanted: WantedUnit, own: readonly Instance[]
   for (const one of own) if (one.replica >= replicas) dismiss(now, one, wanted);
 }
 
-/** Whether something happens to it that others wait for. */
+/** Reconciles one replica. Returns whether it used one of the unit's concurrent update slots. */
 function tidyReplica(
   now: ServicesNow,
   wanted: WantedUnit,
@@ -114,13 +116,13 @@ function tidyReplica(
   return !isGoing(one) && moveOn(now, wanted, one, mayMove(one));
 }
 
-/** It is to take the place of another one, and is not what anybody wants any more. */
+/** Returns whether the instance is an unfinished replacement whose version is no longer desired. */
 function isVain(now: ServicesNow, { version }: WantedUnit, next: Instance): boolean {
   const old = now.get(next.replaces);
   return old !== undefined && !isGoing(old) && next.version !== version;
 }
 
-/** Replicas that something happens to; and those that are not well, where they go first. */
+/** Counts the replicas in transition and, for stop-first units, the failing up-to-date replicas. */
 function busyIn({ unit, version: newest }: WantedUnit, own: readonly Instance[]): [number, number] {
   const isMoving = ({ state }: Instance): boolean =>
     ['starting', 'running', 'overdue', 'draining', 'stopping'].includes(state);
@@ -131,7 +133,7 @@ function busyIn({ unit, version: newest }: WantedUnit, own: readonly Instance[])
   return [countOf(isMoving), countOf(one => isMoving(one) || isBad(one)) - countOf(isMoving)];
 }
 
-/** There is one too many. */
+/** Removes a surplus instance after a scale-down. */
 function dismiss(now: ServicesNow, one: Instance, { unit }: WantedUnit): void {
   const isOpen = unit.publishes.length > 0 && unit.replicas > 0;
   if (!isOpen) letGo(now, one);
@@ -146,13 +148,13 @@ function placeAgain(now: ServicesNow, wanted: WantedUnit, one: Instance): Instan
 
 const isUp = ({ state }: Instance): boolean => state === 'healthy' || state === 'unhealthy';
 
-/** It ends, whatever comes of it. */
+/** Stops an instance even if no replacement can be placed. */
 function clear(now: ServicesNow, wanted: WantedUnit, one: Instance, why: string): void {
   if (wanted.unit.order === 'startFirst') letGo(now, one);
   else takeOver(now, wanted, one, { best: one.node, isMeant: anywhere, why }, true);
 }
 
-/** Whether it moves, or has to. */
+/** Replaces an instance that is outdated or on a draining node. Returns whether it acted. */
 function moveOn(now: ServicesNow, wanted: WantedUnit, one: Instance, mayMove: boolean): boolean {
   const isOld = one.version !== wanted.version;
   const why = isOld ? 'its deployment has changed' : `${one.node} drains`;
@@ -173,7 +175,7 @@ function moveOn(now: ServicesNow, wanted: WantedUnit, one: Instance, mayMove: bo
   return mayMove && isCalm && renew(now, wanted, one, why);
 }
 
-/** It ends when nobody can be on the way to it any more. */
+/** Drains an instance so that in-flight requests can finish before it stops. */
 function fade(now: ServicesNow, one: Instance, unit: Unit | undefined): void {
   const { drainMs = 0, publishes = [] } = unit ?? {};
   const leftMs = publishes.length > 0 && drainMs < 1000 ? 1000 : drainMs;
@@ -220,7 +222,7 @@ export function ends(
   }
 }
 
-/** The one that was to be replaced goes on. */
+/** Discards a failed replacement and keeps the old instance running. */
 function staysBehind(
   now: ServicesNow,
   one: Instance,
@@ -251,7 +253,7 @@ function afterEnd(
   return { state: 'failed', dueAtMs: nowMs + pauseOf(failures), failures };
 }
 
-/** Its time is over. */
+/** Handles an instance whose deadline has passed. */
 export function comesDue(now: ServicesNow, one: Instance): void {
   const wanted = now.wantedFor(one);
   if (one.state === 'failed' && wanted !== undefined) {

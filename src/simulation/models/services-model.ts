@@ -21,7 +21,7 @@ import {
 
 type Op<Name extends Operation['op']> = Extract<Operation, { readonly op: Name }>;
 
-/** Does something, and what follows from it. */
+/** Applies a change to the services state and then reconciles. */
 function changing<Result>(draft: ModelDraft, change: (now: ServicesNow) => Result): Result {
   const now = new ServicesNow(draft);
   const result = change(now);
@@ -146,7 +146,7 @@ function report(draft: ModelDraft, told: Op<'services.report'>): { isCurrent: bo
   return { isCurrent: true };
 }
 
-/** Which services run where. */
+/** The reference model of the services state machine. */
 export const servicesModel: MachineModel<'services'> = {
   name: 'services',
   create: (): ServicesData => ({
@@ -161,7 +161,7 @@ export const servicesModel: MachineModel<'services'> = {
     },
     'services.remove': (draft, { name }) => {
       const wasThere = new ServicesNow(draft).deployments.has(name);
-      // Nothing follows from nothing.
+      // Removing an unknown deployment must not trigger reconciliation.
       if (wasThere) changing(draft, ({ deployments }) => deployments.delete(name));
       return { wasThere };
     },

@@ -9,20 +9,20 @@ import { SimulatedClient, type Write } from './client.ts';
 import type { FleetYard } from './service-driver.ts';
 
 const askMaxMs = 2000;
-/** Agents die, and stand still, on average so often. */
+/** The mean time between agent faults. */
 const faultMeanMs = 8000;
-/** An agent needs so long to start, and to end what it finds. */
+/** The time an agent needs to start and to stop leftover instances. */
 const startMs = 1000;
 
-/** Runs within one life of the agent. */
+/** Runs a callback unless the agent process has exited. Defers it while the agent is paused. */
 type Live = (run: () => void) => void;
-/** What the agent has to say to the log. */
+/** An operation that the agent has queued for submission, with its result callback. */
 type Told = {
   readonly operation: Operation;
   readonly heard: (answer: Answer | undefined, index?: number) => void;
 };
 
-/** The real agent of one server, on the clock of its machine. It comes back when it has died. */
+/** Runs the production agent on a server's simulated clock and restarts it after crashes. */
 export class SimulatedAgent {
   readonly #server: SimulatedServer;
   readonly #around: Surroundings;
@@ -30,10 +30,10 @@ export class SimulatedAgent {
   readonly #random: Random;
   readonly #client: SimulatedClient;
   #told: Told[] = [];
-  /** As it stands in a file. */
+  /** The contents of the agent's state file, which survive restarts. */
   #memory: AgentMemory | undefined;
   #boot = 1;
-  /** Everything up to this entry of the log is known to the agent of this life. */
+  /** The highest log index that the current agent process has observed. */
   #seenIndex = 0;
   #agent: Agent | undefined;
   #life = 0;
@@ -61,7 +61,7 @@ export class SimulatedAgent {
     this.#plan();
   }
 
-  /** Nothing goes wrong with it any more. */
+  /** Stops injecting faults into the agent. */
   calmDown(): void {
     this.#isCalm = true;
     this.#client.calmDown();
@@ -73,7 +73,7 @@ export class SimulatedAgent {
     this.#end();
   }
 
-  /** The machine starts anew, and the agent with it. */
+  /** Simulates a reboot of the machine, which restarts the agent. */
   powerLost(): void {
     this.#boot += 1;
     this.#end();
@@ -83,7 +83,7 @@ export class SimulatedAgent {
   #begin(): void {
     if (this.#agent !== undefined) return;
     this.#life += 1;
-    this.#around.trace?.(`${this.#server.id} an agent begins`);
+    this.#around.trace?.(`${this.#server.id} agent starts`);
     const { clock } = this.#server;
     const { now, awaitRest } = this.#around;
     const live = this.#within(this.#life);
@@ -92,7 +92,7 @@ export class SimulatedAgent {
         duties: () => this.#ask(live),
         begin: async () => {
           const answer = await this.#say(live, { op: 'services.begin', node: this.#server.id });
-          if (answer?.op !== 'services.begin') throw new Error('not heard');
+          if (answer?.op !== 'services.begin') throw new Error('agent registration failed');
           return answer.epoch;
         },
         report: async report => {
@@ -152,7 +152,7 @@ export class SimulatedAgent {
     for (const hear of missed) hear();
   }
 
-  /** What goes wrong with the agent next. */
+  /** Schedules the next agent fault. */
   #plan(): void {
     this.#after(2 * faultMeanMs * this.#random.next(), () => {
       if (this.#isCalm) return;
@@ -162,7 +162,7 @@ export class SimulatedAgent {
         this.#plan();
         return;
       }
-      // Whatever it should have ended meanwhile, it ends when it has heard of it.
+      // The agent cannot stop instances while it is down, so tolerate duplicates until it is back.
       this.#yard.unguarded(this.#server.id, this.#around.now() + awayMs + startMs);
       if (this.#random.chance(0.5)) {
         this.#note('an agent stands still');
@@ -177,13 +177,13 @@ export class SimulatedAgent {
     });
   }
 
-  /** Somebody ends it in good order; what it ran goes elsewhere at once. */
+  /** Shuts the agent down gracefully, so that its instances are rescheduled immediately. */
   async #close(awayMs: number): Promise<void> {
     if (this.#agent === undefined || this.#missed !== undefined) return;
     this.#note('an agent is told to end');
     const { clock } = this.#server;
     const live = this.#within(this.#life);
-    // One that dies meanwhile waits for ever.
+    // This promise never resolves if the agent crashes during shutdown.
     await this.#agent.close(
       ms =>
         new Promise(resolve =>
@@ -210,7 +210,7 @@ export class SimulatedAgent {
           resolve(told);
         });
       this.#server.door.ask({ name: 'services.duties', query, demand }, told =>
-        // On its way back it takes a moment.
+        // Simulate the latency of the response.
         this.#after(5 * this.#random.next(), () =>
           answer(told?.answer as QueryAnswer<'services.duties'> | undefined, told?.index),
         ),

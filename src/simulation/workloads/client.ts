@@ -21,7 +21,7 @@ import { anyKey, randomKeyWrite } from './key-write.ts';
 import { randomTransaction } from './random-transaction.ts';
 import { randomStoreWrite, toldBy } from './store-write.ts';
 
-/** Answers and requests get lost between clients and servers, too. */
+/** The probability that a response to a client is lost. */
 const lossOfAnswers = 0.05;
 
 const quorum = { consistency: 'quorum', maxStalenessMs: 0 } as const;
@@ -29,12 +29,12 @@ const quorum = { consistency: 'quorum', maxStalenessMs: 0 } as const;
 export type Write = {
   readonly transaction: Transaction;
   readonly idempotency?: Idempotency | undefined;
-  /** Takes note of what became of it, in which entry. */
+  /** Receives the write's result and log position. */
   readonly done: (result: TransactionResult, place: Place) => void;
-  /** It was not let into the log, and never will be. */
+  /** Called if admission control rejects the write. */
   readonly notAdmitted?: () => void;
 };
-/** What a client does that has a task of its own; undefined: nothing just now. */
+/** Produces a client's next write, or undefined if there is nothing to write yet. */
 export type ClientTask = (name: string) => Write | undefined;
 type Outstanding = Write & {
   readonly session: number;
@@ -44,9 +44,11 @@ type Outstanding = Write & {
 };
 type Place = Acknowledgement['position'];
 
-/** A client as a client server is one: it retries under one session and sequence number. */
+/**
+ * A client that, like the gateway, retries each write with the same session and sequence number.
+ */
 export class SimulatedClient {
-  /** Batches that were acknowledged. */
+  /** The number of writes that received a final response. */
   ackedCount = 0;
   readonly #place: number;
   readonly #around: Surroundings;
@@ -59,7 +61,7 @@ export class SimulatedClient {
   #sequence = 0;
   #target: number;
   #outstanding: Outstanding | undefined;
-  /** Answers to earlier tries are ignored. */
+  /** The current attempt number. Responses to earlier attempts are ignored. */
   #attempt = 0;
   #timeoutMs: number;
   #isStopped = false;
@@ -82,7 +84,7 @@ export class SimulatedClient {
     this.#timeoutMs = around.options.clients.timeoutMs;
   }
 
-  /** It has a write without an answer, which it will send again. */
+  /** Whether the client has an unacknowledged write that it will retry. */
   get isWriting(): boolean {
     return this.#outstanding !== undefined;
   }
@@ -91,7 +93,9 @@ export class SimulatedClient {
     this.#after(this.#around.options.clients.pauseMs * this.#random.next(), () => this.#next());
   }
 
-  /** From now on it waits long enough for an answer; impatience is a fault, too. */
+  /**
+   * Raises the request timeout for the liveness phase, since a short timeout can prevent progress.
+   */
   calmDown(): void {
     const { electionTimeoutMs } = this.#around.options.timings;
     this.#timeoutMs = Math.max(this.#timeoutMs, 2 * electionTimeoutMs);
@@ -106,7 +110,7 @@ export class SimulatedClient {
     this.#around.queue.push(this.#around.now() + delayMs, run);
   }
 
-  /** Decides what to do next, once nothing is outstanding. */
+  /** Starts the next request. No write may be outstanding. */
   #next(): void {
     if (this.#session === undefined) this.#openSession();
     else if (this.#random.chance(0.2)) this.#read();
@@ -151,7 +155,7 @@ export class SimulatedClient {
   #newPut(batchId: string): Write {
     const count = 1 + this.#random.below(this.#around.options.clients.batchMax);
     const { hasWeakReads } = this.#around.options.workload;
-    // Where objects are read, each is another one.
+    // Use unique contents so that readers can detect misplaced journal entries.
     const object = (place: number): string => (hasWeakReads ? `"${batchId}.${place}"` : '{}');
     const objects = Array.from({ length: count }, (_, place) => object(place));
     const data = new TextEncoder().encode(`[${objects.join()}]`);
@@ -160,15 +164,15 @@ export class SimulatedClient {
       transaction: only(append),
       idempotency: this.#idempotency('put'),
       done: (result, place) => {
-        demand(result.type === 'done', `a put got ${result.type}`);
+        demand(result.type === 'done', `a journal append returned ${result.type}, expected done`);
         const [answer] = result.answers;
-        if (answer?.op !== 'journal.append') throw new SimulationFailure('a put was not answered');
+        if (answer?.op !== 'journal.append') throw new SimulationFailure('missing journal.append result');
         this.#around.oracle.acknowledged({ ...answer, ...place });
       },
     };
   }
 
-  /** The same for a while, and for all clients: so the same write is sent by several. */
+  /** Sometimes picks an idempotency key from a small rotating set, so that clients collide. */
   #idempotency(kind: string): Idempotency | undefined {
     const { workload, timings } = this.#around.options;
     if (!workload.hasIdempotencyKeys || !this.#later.chance(0.4)) return undefined;
@@ -178,7 +182,7 @@ export class SimulatedClient {
     return { key, fingerprint: `${key} for ${use}` };
   }
 
-  /** Anything with any machines: the chronicle judges what comes of it. */
+  /** Creates a random transaction across state machines. `StateChecker` verifies its result. */
   #newMixture(value: string): Write {
     const { oracle, options } = this.#around;
     const { ttlMs } = options.workload;
@@ -213,7 +217,7 @@ export class SimulatedClient {
       transaction,
       done: result => {
         const [answer] = result.type === 'done' ? result.answers : [];
-        if (answer?.op !== 'leases.grant') throw new SimulationFailure('a grant was not answered');
+        if (answer?.op !== 'leases.grant') throw new SimulationFailure('missing leases.grant result');
         store.answered(calledAt, { ...asked, lease: answer.lease });
       },
     };
@@ -251,7 +255,7 @@ export class SimulatedClient {
         this.#done('no room for an idempotency key');
         break;
       case 'sessionExpired':
-        throw new SimulationFailure('a session was forgotten');
+        throw new SimulationFailure('a client session expired unexpectedly');
       default:
         done(result, position);
         this.#done('write done');
@@ -283,7 +287,7 @@ export class SimulatedClient {
         this.#answered(attempt, () => this.#elsewhere());
         return;
       }
-      // Judged where it is answered: on its way the answer only gets older.
+      // Check the read when the server responds, since it may become stale in transit.
       oracle.chronicle.judgeRead(found, shownBefore);
       oracle.read(found.lastSeq, ackedBefore);
       oracle.keys.read(key, calledAt, found.value);
@@ -298,7 +302,7 @@ export class SimulatedClient {
     return server;
   }
 
-  /** Starts an attempt that gives up after a while. */
+  /** Starts an attempt and its timeout. Returns the attempt number. */
   #begin(): number {
     this.#attempt += 1;
     const attempt = this.#attempt;

@@ -8,15 +8,14 @@ import type { Random } from '../core/random.ts';
 type Want = {
   readonly taker: TakerWanting;
   readonly got: (jobs: HandedJobs) => void;
-  /** Since then it waits for nothing but to be told what it has. */
+  /** The time at which the worker stopped waiting and requested the claim's final result. */
   settlingAtMs: number | undefined;
 };
 type Stream = { readonly server: SimulatedServer; readonly life: number; readonly desk: Desk };
 
 /**
- * A client server that gets jobs for its workers, over one stream to whoever leads. The stream
- * breaks now and then, most often with an answer on its way: then all is asked for again, under the
- * same ids.
+ * A gateway that claims jobs for its workers over one stream to the leader. The stream breaks at
+ * random, often with a response in flight. The gateway then resends all claims with the same IDs.
  */
 export class SimulatedDesk {
   readonly #around: Surroundings;
@@ -52,7 +51,7 @@ export class SimulatedDesk {
     this.#leave();
   }
 
-  /** Somebody was not told in time that it has nothing. */
+  /** Returns whether any claim has waited longer than `timeoutMs` for its final result. */
   hasForgotten(patienceMs: number): boolean {
     const longAgoMs = this.#around.now() - patienceMs;
     return [...this.#wants.values()].some(
@@ -66,7 +65,7 @@ export class SimulatedDesk {
     if (this.#stream !== undefined) this.#ask(this.#stream, want);
   }
 
-  /** It waits no longer, and is told what it has got. */
+  /** Stops waiting for jobs and requests the claim's final result. */
   settle(id: string): void {
     const want = this.#wants.get(id);
     if (want === undefined) return;
@@ -84,7 +83,7 @@ export class SimulatedDesk {
   #isBroken(): boolean {
     const { server, life } = this.#stream ?? {};
     const isGone = server?.process === undefined || server.life !== life;
-    // As the real one does: who says nothing for long is given up.
+    // Like the real gateway, eventually abandon an unresponsive server.
     const isSilent = server?.isPaused === true && this.#random.chance(0.1);
     return isGone || isSilent || this.#random.chance(this.#breaks / 5);
   }
@@ -93,7 +92,7 @@ export class SimulatedDesk {
     this.#leave();
     const leaders = this.#servers.filter(({ isLeader }) => isLeader);
     const server = leaders[this.#random.below(leaders.length)];
-    // What comes over a stream that was given up is lost.
+    // Messages that arrive on a closed stream are dropped.
     let isOpen = true;
     const listener: HandedListener = {
       handed: (id, jobs) => this.#later(() => isOpen && this.#hear(id, jobs)),

@@ -17,10 +17,10 @@ import { SimulatedClient, type Write } from './client.ts';
 import { SimulatedDesk } from './job-gateway.ts';
 import { type Say, SimulatedWorker, type WordOfWorker } from './worker.ts';
 
-/** The models search all jobs for each: more of them would take too long. */
+/** Limits the number of jobs, because the reference model takes quadratic time. */
 const jobsMax = 300;
 const openMax = 30;
-/** Words of workers that go together, at most. */
+/** The maximum number of settle requests in one batch. */
 const wordsMax = 5;
 
 type Said = {
@@ -30,17 +30,20 @@ type Said = {
 };
 type AnswerOf<Op extends Answer['op']> = Extract<Answer, { readonly op: Op }>;
 
-/** The answer to the one operation of a transaction that cannot fail. */
+/** Returns the result of a single-operation transaction that is expected to succeed. */
 function answerIn<Op extends Answer['op']>(result: TransactionResult, op: Op): AnswerOf<Op> {
   const [answer] = result.type === 'done' ? result.answers : [];
-  if (answer?.op !== op) throw new SimulationFailure(`${op} got ${JSON.stringify(result)}`);
+  if (answer?.op !== op) throw new SimulationFailure(`unexpected result of ${op}: ${JSON.stringify(result)}`);
   return answer as AnswerOf<Op>;
 }
 
-/** Lets time pass, as long as something is not done; tells whether it is. */
+/**
+ * Runs the simulation until `isDone` returns true or `endMs` is reached. Returns whether it is
+ * done.
+ */
 type RunUntil = (endMs: number, isDone?: () => boolean) => Promise<boolean>;
 
-/** Some workers with their client server, and somebody who adds jobs. */
+/** The job queue workload: a producer, several workers and their gateway. */
 export class JobShop {
   readonly #around: Surroundings;
   readonly #servers: readonly SimulatedServer[];
@@ -49,13 +52,15 @@ export class JobShop {
   readonly #desk: SimulatedDesk;
   readonly #said: Said[] = [];
   readonly #parts: readonly { start(): void; stop(): void }[];
-  /** Passes on what the workers say of their jobs. */
+  /** Submits the workers' settle requests. */
   readonly #speaker: SimulatedClient;
-  /** Adds jobs, or tidies up. */
+  /** Adds jobs, or cleans up at the end of the run. */
   readonly #other: SimulatedClient;
   #isClosed = false;
 
-  /** The second one of a seed is without whims, and adds nothing. */
+  /**
+   * Workload 0 adds jobs and has faulty workers. Workload 1 only drains the queues, without faults.
+   */
   constructor(place: number, servers: readonly SimulatedServer[], around: Surroundings) {
     const isMoody = place === 0;
     const draw = (of: number): Random => new Random(mix(around.options.seed, 61, place, of));
@@ -94,8 +99,8 @@ export class JobShop {
   }
 
   /**
-   * Nobody works any more, or adds jobs. Schedules are removed: with one that fires ten times a
-   * second, the log of slow servers is never at rest (seed 1027).
+   * Stops the workers and the producer. Also removes all schedules, because one that fires ten
+   * times a second keeps slow servers from converging (seed 1027).
    */
   stop(): void {
     for (const part of this.#parts) part.stop();
@@ -110,7 +115,7 @@ export class JobShop {
     return { transaction: { compare: [], success, failure: [] }, done: () => undefined };
   }
 
-  /** What workers have to say goes together. */
+  /** Batches the pending settle requests into one write. */
   #settling(): Write | undefined {
     const said = this.#said.splice(0, 1 + this.#random.below(wordsMax));
     if (said.length === 0) return undefined;
@@ -131,7 +136,9 @@ export class JobShop {
     };
   }
 
-  /** Puts out of the way what would keep jobs from coming to rest, or make new ones for ever. */
+  /**
+   * Removes the schedules, queue limits and stuck jobs that would keep the queues from draining.
+   */
   #tidying(): Write | undefined {
     const { oracle, marks } = this.#around;
     const draft = oracle.chronicle.newest;
@@ -150,8 +157,8 @@ export class JobShop {
   }
 
   /**
-   * Dates may be days away by the clock of another leader, and leases of others half a minute; and
-   * who waits for a job that came to nothing may wait for ever.
+   * Returns whether a job may not finish within the run. Its start time may be days away on a new
+   * leader's clock, another workload may hold a 30 s lease on it, or its parent may have failed.
    */
   #isLate(draft: ModelDraft, { startsAtMs, run: { claim }, state, flow }: JobRecord): boolean {
     const isLong = claim !== undefined && claim.leaseMs >= usualRules.leaseMs;
@@ -193,13 +200,13 @@ export class JobShop {
   }
 
   /**
-   * Nobody adds jobs any more, and some workers work on: every job comes to rest. Then they wait,
-   * and that costs nothing.
+   * Drains the queues with reliable workers. Checks that every job reaches a terminal state and
+   * that idle workers then cause no log writes.
    */
   async workOff(runUntil: RunUntil): Promise<void> {
     const { options, oracle, now } = this.#around;
     const { chronicle } = oracle;
-    // A member that was never heard of may not know jobs: nobody has handed out any.
+    // An unreachable member may have kept the feature level too low for jobs.
     if (chronicle.level < machine.since) return;
     this.#other.stop();
     const rest = new JobShop(1, this.#servers, this.#around);
@@ -209,11 +216,11 @@ export class JobShop {
     const open = () => jobsIn(chronicle.newest).filter(job => !isAtRest(job));
     await runUntil(now() + patienceMs, () => open().length === 0);
     const [left] = open();
-    demand(left === undefined, `liveness: a job does not come to rest: ${JSON.stringify(left)}`);
+    demand(left === undefined, `liveness: a job never finished: ${JSON.stringify(left)}`);
     this.#around.marks.note('all jobs at rest');
     await rest.#demandSilence(runUntil, patienceMs);
     const isServed = !rest.#desk.hasForgotten(5 * electionTimeoutMs);
-    demand(isServed, 'liveness: a worker that waits is forgotten');
+    demand(isServed, 'liveness: a waiting worker never received a response');
     rest.stop();
     rest.#other.stop();
     chronicle.jobs.check(chronicle.newest);
@@ -224,20 +231,20 @@ export class JobShop {
     const { options, oracle, now, marks } = this.#around;
     const { electionTimeoutMs } = options.timings;
     const termOf = (): number | undefined => newestLeader(this.#servers)?.term;
-    // What workers have said last is on its way, and some jobs are kept for a short while only.
+    // Wait for in-flight settle requests and for short retention periods to end.
     const { clients, workload } = options;
     await runUntil(now() + 10 * (electionTimeoutMs + clients.pauseMs + workload.ttlMs));
-    // Of those that are too many, the oldest go when the last ones could be read.
+    // Jobs above the retention count are deleted only after their minimum readable period.
     const isSurplus = (job: JobRecord): boolean => isAtRest(job) && job.dueAtMs < job.expiresAtMs;
     const { chronicle } = oracle;
     if (jobsIn(chronicle.newest).some(isSurplus)) await runUntil(now() + 1.5 * readableMs);
-    // Answers are lost by chance, also three in a row: each time the same write comes again.
+    // Responses may be lost several times in a row, and each retry appends an entry.
     await runUntil(now() + patienceMs, () => !this.#speaker.isWriting && !this.#other.isWriting);
     const { committedCount } = oracle;
     const term = termOf();
     await runUntil(now() + 10 * electionTimeoutMs);
     if (term !== termOf()) return;
-    demand(committedCount === oracle.committedCount, 'workers that only wait fill the log');
+    demand(committedCount === oracle.committedCount, 'the log grew while all workers were idle');
     marks.note('waiting workers cost nothing');
   }
 }

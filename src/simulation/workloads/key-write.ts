@@ -5,12 +5,12 @@ import { SimulationFailure } from '../core/failure.ts';
 import type { Random } from '../core/random.ts';
 import type { RegisterAction } from '../linearizability/register-history.ts';
 
-/** A write of one key: as the machines take it, and as the history tells of it. */
+/** A single-key write, both as a transaction and as an action for the linearizability check. */
 export type KeyWrite = {
   readonly key: ByteString;
   readonly transaction: Transaction;
   readonly action: RegisterAction;
-  /** The action, with what the answer says of it. */
+  /** Returns the action with its observed result filled in. */
   actionDone(result: TransactionResult): RegisterAction;
 };
 
@@ -55,7 +55,7 @@ function deletion(key: ByteString): KeyWrite {
   return { key, transaction, action, actionDone: () => action };
 }
 
-/** Creates the key, if nobody has done so before. */
+/** Creates the key if it does not exist. */
 function compareAndSet(key: ByteString, value: string): KeyWrite {
   const action: RegisterAction = {
     type: 'compareAndSet',
@@ -92,5 +92,5 @@ function addedIn([answer]: readonly Answer[]): string | undefined {
 
 function done(result: TransactionResult): Extract<TransactionResult, { type: 'done' }> {
   if (result.type === 'done') return result;
-  throw new SimulationFailure(`a transaction got ${result.type}`);
+  throw new SimulationFailure(`a transaction returned ${result.type}, expected done`);
 }

@@ -3,12 +3,12 @@ import type { SimulatedServer } from '../cluster/server.ts';
 import { mix, Random } from '../core/random.ts';
 import { grantedIn } from '../models/leases-model.ts';
 
-/** Leases of one request, at most. */
+/** The maximum number of leases in one keep-alive request. */
 const leasesMax = 4;
 
 /**
- * Keeps leases alive, its own or not, by asking one server after the other. Whatever it is told of
- * a lease must be true by its own clock: it may rely on it from the moment of its request on.
+ * Sends keep-alives for random leases to random servers. Checks that each returned TTL is honoured,
+ * counted from the time of the request.
  */
 export class SimulatedHolder {
   readonly #around: Surroundings;
@@ -39,7 +39,7 @@ export class SimulatedHolder {
   #keepAlive(): void {
     const { oracle, marks, now } = this.#around;
     const there = [...grantedIn(oracle.chronicle.newest).keys()];
-    // One that is gone, or not there yet, is asked for as well.
+    // Include a lease ID that has not been granted yet.
     const known = [...there, oracle.chronicle.newest.token + 1];
     const count = Math.min(leasesMax, known.length);
     const leases = Array.from(
@@ -64,7 +64,7 @@ export class SimulatedHolder {
     });
   }
 
-  /** Most often one that believes that it leads: there may be two. */
+  /** Picks a server, usually one that believes it is the leader. There may be more than one. */
   #server(): SimulatedServer | undefined {
     const leaders = this.#servers.filter(({ isLeader }) => isLeader);
     const asked = leaders.length > 0 && this.#random.chance(0.8) ? leaders : this.#servers;

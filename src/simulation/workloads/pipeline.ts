@@ -10,15 +10,15 @@ import { randomTransaction } from './random-transaction.ts';
 
 const lostOnTheWay = 0.05;
 const doubledOnTheWay = 0.1;
-/** Requests that share an entry, at most. */
+/** The maximum number of requests in one log entry. */
 const itemsMax = 4;
 
 type Waiting = { readonly request: Uint8Array; sentAtMs: number };
 
 /**
- * A client server with many commands on their way: they overtake each other, are lost, doubled and
- * sent again under their sequence numbers, and acknowledged in any order by whoever leads. Several
- * share an entry, when they are sent first and when they are sent again.
+ * A gateway with many commands in flight. Commands are reordered, lost, duplicated, retried with
+ * their original sequence numbers and acknowledged in any order. Both first attempts and retries
+ * are batched into shared log entries.
  */
 export class SimulatedPipeline implements AckSubscriber {
   readonly #place: number;
@@ -27,10 +27,10 @@ export class SimulatedPipeline implements AckSubscriber {
   readonly #random: Random;
   readonly #depth: number;
   #session: number | undefined;
-  /** When a session was asked for last. */
+  /** The time of the last request to open a session. */
   #askedAtMs = Number.NEGATIVE_INFINITY;
   #sequence = 0;
-  /** Those that were not acknowledged, by sequence. */
+  /** Unacknowledged requests, by sequence number. */
   readonly #waiting = new Map<number, Waiting>();
   #server: SimulatedServer | undefined;
   #unsubscribe: (() => void) | undefined;
@@ -59,10 +59,11 @@ export class SimulatedPipeline implements AckSubscriber {
 
   acknowledged({ sequence, result, position }: Acknowledgement): void {
     if (!this.#waiting.has(sequence) || this.#random.chance(lostOnTheWay)) return;
-    // It was not acknowledged, so no floor of ours lies above it: nobody may have forgotten it.
+    // `ackedBelow` never passes an unacknowledged request, so the server must still have its
+    // result.
     demand(
       result.type === 'done' || result.type === 'aborted',
-      `a command on its way got ${result.type}`,
+      `a pipelined command returned ${result.type}, expected done or aborted`,
     );
     this.#waiting.delete(sequence);
     this.#around.marks.note('pipelined request acknowledged');
@@ -79,7 +80,7 @@ export class SimulatedPipeline implements AckSubscriber {
 
   #goOn(): void {
     const { network, options, now } = this.#around;
-    // Once all is calm it asks for little: that others are served is what counts then.
+    // Send little during the liveness phase, so that other clients are not starved.
     const calmMs = network.isCalm ? 4 * options.timings.electionTimeoutMs : 0;
     if (this.#session === undefined) {
       if (now() - this.#askedAtMs >= calmMs) this.#openSession();
@@ -127,7 +128,7 @@ export class SimulatedPipeline implements AckSubscriber {
     });
   }
 
-  /** Whoever leads, as far as it knows; it goes elsewhere when nothing comes back. */
+  /** Subscribes to acknowledgements at a leader, or at a random server if there is no leader. */
   #follow(session: number): void {
     this.#leave();
     this.#server = this.#servers.find(({ isLeader }) => isLeader) ?? this.#anyServer();
@@ -147,7 +148,7 @@ export class SimulatedPipeline implements AckSubscriber {
     }
   }
 
-  /** In one entry. */
+  /** Sends the given requests as one log entry. */
   #send(session: number, sequences: readonly number[]): void {
     const items = sequences.flatMap(sequence => {
       const waiting = this.#waiting.get(sequence);
@@ -163,7 +164,7 @@ export class SimulatedPipeline implements AckSubscriber {
     if (this.#random.chance(doubledOnTheWay)) this.#deliver(payload);
   }
 
-  /** So late that what was sent after it may be there before it. */
+  /** Delivers a command after a random delay, so that later commands may overtake it. */
   #deliver(payload: Uint8Array): void {
     const server = this.#server;
     const { delayMs, jitterMs } = this.#around.options.network;

@@ -5,7 +5,9 @@ import type { Random } from '../core/random.ts';
 import type { Known } from '../models/model.ts';
 import { models } from '../models/models.ts';
 
-/** Of a machine that all servers know. What runs on them is the affair of their agents alone. */
+/**
+ * Picks a model supported at `level`. Services are excluded because they have their own workload.
+ */
 function anyModel(random: Random, level: number) {
   const known = models.filter(
     model =>
@@ -15,7 +17,7 @@ function anyModel(random: Random, level: number) {
   return random.pick(known as [(typeof models)[number], ...typeof models]);
 }
 
-/** Whatever clients may do with any machines up to a level, in one transaction. */
+/** Generates a random transaction across the state machines supported at `level`. */
 export function randomTransaction(random: Random, known: Known, level: number): Transaction {
   const operations = (max: number): Operation[] =>
     Array.from({ length: random.below(max + 1) }, (_, place) =>
@@ -30,6 +32,6 @@ export function randomTransaction(random: Random, known: Known, level: number): 
   };
 }
 
-/** Something that may be asked of any machine. */
+/** Generates a random query for a state machine supported at `level`. */
 export const randomQuestion = (random: Random, known: Known, level: number) =>
   anyModel(random, level).question(random, known);

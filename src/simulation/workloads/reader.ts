@@ -8,7 +8,7 @@ import { revisionIn } from '../models/keys-data.ts';
 import { anyKey } from './key-write.ts';
 import { randomQuestion } from './random-transaction.ts';
 
-/** Reads from one server after the other, whoever leads: a stale answer must not get through. */
+/** Reads from random servers and checks that each result meets the requested consistency. */
 export class SimulatedReader {
   readonly #around: Surroundings;
   readonly #servers: readonly SimulatedServer[];
@@ -38,7 +38,7 @@ export class SimulatedReader {
   #readPast(server: SimulatedServer): void {
     const { oracle, marks } = this.#around;
     const key = anyKey(this.#past);
-    // One more than there are, now and then.
+    // The range includes one future revision.
     const revision = 1 + this.#past.below(revisionIn(oracle.chronicle.newest) + 1);
     const found = server.door.lookBack(key, revision);
     if (found === undefined) return;
@@ -48,7 +48,7 @@ export class SimulatedReader {
     oracle.chronicle.judgePast(found);
   }
 
-  /** Any query of any machine, at any server; some want to see what another one has shown. */
+  /** Sends a random query, sometimes with a minimum applied index. */
   #ask(server: SimulatedServer): void {
     const { oracle, marks, options } = this.#around;
     const { chronicle, committedCount } = oracle;
@@ -89,7 +89,8 @@ export class SimulatedReader {
       const demand = this.#demand();
       const judge = ({ lastSeq, value }: KeyAnswer): void => {
         oracle.read(lastSeq, ackedBefore);
-        // A hundred reads that end together are more than the judge of histories can order (157).
+        // Skip slow reads: too many overlapping reads exhaust the linearizability search (seed
+        // 157).
         const tookMs = this.#around.now() - beganAtMs;
         if (tookMs <= options.timings.electionTimeoutMs) oracle.keys.read(key, calledAt, value);
       };

@@ -4,7 +4,7 @@ import type { Surroundings } from '../cluster/environment.ts';
 import type { Random } from '../core/random.ts';
 import { ServicesNow } from '../models/services-data.ts';
 
-/** Something that really runs on a machine, whoever believes what. */
+/** A service instance that is actually running, regardless of the replicated state. */
 type Thing = Start & {
   readonly node: NodeId;
   readonly place: string;
@@ -14,28 +14,28 @@ type Thing = Start & {
   readonly running: Running;
 };
 
-/** No driver takes longer to start something, or to end it. */
+/** The maximum time that the driver takes to start or stop an instance. */
 const startMaxMs = 300;
 const killMaxMs = 50;
 const lifeMeanMs = 60_000;
 
 /**
- * What really runs, on all machines. It outlives agents and servers, and it is what is judged: of
- * one replica there are never two, unless one is to take the place of the other.
+ * Tracks the instances running on all machines, which outlive agents and servers. Checks that a
+ * service replica never runs twice, except while one instance is replacing another.
  */
 export class FleetYard {
   readonly #around: Surroundings;
   readonly #things = new Set<Thing>();
-  /** Until when nobody could have kept a machine's things in check. */
+  /** For each node, the time until which its agent is down and cannot stop instances. */
   readonly #unguardedUntilMs = new Map<NodeId, number>();
-  /** Things fail by themselves; not when all shall come to rest. */
+  /** Whether instances fail at random. Disabled for the convergence check. */
   isFaulty = true;
 
   constructor(around: Surroundings) {
     this.#around = around;
   }
 
-  /** Names of the instances that run. */
+  /** The sorted IDs of the running instances. */
   get running(): readonly string[] {
     return [...this.#things].map(({ instance }) => instance).sort((a, b) => (a < b ? -1 : 1));
   }
@@ -44,12 +44,12 @@ export class FleetYard {
     for (const thing of this.#on(node)) thing.end({ isSuccess: false, message: 'no power' });
   }
 
-  /** The agent of a machine is not there until then. */
+  /** Records that a node's agent is unavailable until `untilMs`. */
   unguarded(node: NodeId, untilMs: number): void {
     this.#unguardedUntilMs.set(node, untilMs);
   }
 
-  /** Runs things on one machine, slowly, and not always. */
+  /** Returns a driver for one node, with random delays and start failures. */
   driverOn(node: NodeId, random: Random): Driver {
     return {
       problem: async () => undefined,
@@ -57,7 +57,7 @@ export class FleetYard {
       found: async () => this.#on(node).map(thing => ({ ...thing, ...thing.running })),
       start: async work => {
         const isFailure = this.isFaulty && random.chance(0.1);
-        // It is found from now on, even if whoever starts it does not live to hear of it.
+        // The instance exists from now on, even if the agent crashes before the call returns.
         const thing = isFailure ? undefined : this.#begin(node, work, random);
         await this.#wait(startMaxMs * random.next());
         if (thing === undefined) throw new Error('it does not start');
@@ -99,7 +99,7 @@ export class FleetYard {
     };
     const place = `${deployment}/${unit}/${replica}`;
     const known = new ServicesNow(this.#around.oracle.chronicle.newest).get(instance);
-    // What the log says of a later start may be something else.
+    // The replicated state may already describe a later start, with different services.
     const services = known?.epoch === epoch ? known.services : [];
     const thing = {
       ...{ instance, epoch, node, place, deployment, services, running },
@@ -145,7 +145,7 @@ export class FleetYard {
   }
 }
 
-/** A service that has come from one unit into another must not run in both. */
+/** Returns whether instances of two different units run the same service, which is forbidden. */
 const haveSame = (one: Thing, other: Thing): boolean =>
   one.deployment === other.deployment &&
   one.place.split('/')[1] !== other.place.split('/')[1] &&

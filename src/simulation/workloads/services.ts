@@ -10,13 +10,16 @@ import { SimulatedAgent } from './agent.ts';
 import { SimulatedClient, type Write } from './client.ts';
 import { FleetYard } from './service-driver.ts';
 
-/** Lets time pass, as long as something is not done; tells whether it is. */
+/**
+ * Runs the simulation until `isDone` returns true or `endMs` is reached. Returns whether it is
+ * done.
+ */
 type RunUntil = (endMs: number, isDone?: () => boolean) => Promise<boolean>;
 
 const settledMaxMs = 300_000;
 const wishMeanMs = 6000;
 
-/** The agents of all servers, what runs there, and somebody who wants it otherwise every moment. */
+/** The services workload: one agent per server and a user who keeps changing the deployments. */
 export class SimulatedFleet {
   readonly #around: Surroundings;
   readonly #yard: FleetYard;
@@ -62,14 +65,16 @@ export class SimulatedFleet {
     };
   }
 
-  /** A node that takes nothing, once all shall come to rest. */
+  /**
+   * Returns an operation that uncordons a node, if any is cordoned, so that services can converge.
+   */
   #opening(draft: Parameters<typeof anyWish>[1]['draft']) {
     const closed = [...new ServicesNow(draft).nodes.values()].find(({ isCordoned }) => isCordoned);
     if (closed === undefined) return undefined;
     return { op: 'services.mark', node: closed.name, as: 'open', by: 'people' } as const;
   }
 
-  /** After quiet, exactly that runs which is wanted. */
+  /** Stops all faults and checks that the running instances converge to the desired state. */
   async settle(runUntil: RunUntil): Promise<void> {
     const { now, oracle, marks } = this.#around;
     this.#isContent = true;
@@ -83,13 +88,13 @@ export class SimulatedFleet {
       const serving = instances.filter(({ state }) => state === 'healthy');
       const idle = instances.filter(({ state }) => state === 'stopped' || state === 'pending');
       const names = serving.map(({ id }) => id).sort();
-      if (serving.length + idle.length !== count) return `${names} of ${count} are well`;
+      if (serving.length + idle.length !== count) return `expected ${count} instances, healthy: ${names}`;
       const { running } = this.#yard;
-      return names.join() === running.join() ? undefined : `${running} run, not ${names}`;
+      return names.join() === running.join() ? undefined : `running: ${running}, expected: ${names}`;
     };
     await runUntil(now() + settledMaxMs, () => wrong() === undefined);
     const left = wrong();
-    demand(left === undefined, `liveness: services do not come to rest: ${left}`);
+    demand(left === undefined, `liveness: services did not converge: ${left}`);
     marks.note('all services as wanted');
     this.#people.stop();
     for (const agent of this.#agents) agent.stop();

@@ -10,7 +10,7 @@ import { anyBounds } from './store-write.ts';
 
 const limit = 100;
 
-/** Asks one server after the other, whoever leads, what its keys and leases are. */
+/** Reads key ranges and lease TTLs from random servers for the linearizability check. */
 export class SimulatedStoreReader {
   readonly #around: Surroundings;
   readonly #servers: readonly SimulatedServer[];
@@ -50,7 +50,7 @@ export class SimulatedStoreReader {
     });
   }
 
-  /** The past is the same wherever it is known. */
+  /** Reads an old revision with local consistency, since history is the same on every server. */
   #readPast(): void {
     const { oracle } = this.#around;
     const bounds = anyBounds(this.#random);
@@ -90,7 +90,7 @@ export class SimulatedStoreReader {
     return { consistency, maxStalenessMs: 0, minIndex: 0 };
   }
 
-  /** Most often one that believes that it leads: there may be two. */
+  /** Picks a server, usually one that believes it is the leader. There may be more than one. */
   #server(): SimulatedServer | undefined {
     const leaders = this.#servers.filter(({ isLeader }) => isLeader);
     const asked = leaders.length > 0 && this.#random.chance(0.8) ? leaders : this.#servers;

@@ -13,7 +13,9 @@ import type {
   ToldOfTransaction,
 } from '../linearizability/store-operations.ts';
 
-/** A write of a few keys, or of leases: as the machines take it, and as the history tells of it. */
+/**
+ * A key or lease write, both as a transaction and as an operation for the linearizability check.
+ */
 export type StoreWrite = {
   readonly transaction: Transaction;
   readonly asked:
@@ -22,21 +24,21 @@ export type StoreWrite = {
 };
 
 export type KnownOfStore = {
-  /** Of its own: nobody else writes the same. */
+  /** A unique value to write. */
   readonly value: string;
-  /** What is granted lives so long; 0: nothing is. */
+  /** The TTL for new leases; 0 disables leases. */
   readonly ttlMs: number;
   readonly leases: readonly number[];
-  /** The newest revision of a key that somebody has seen; 0: none. */
+  /** The highest revision that a client has read, or 0 before the first read. */
   readonly seen: number;
 };
 
 const texts = ['s0', 's1', 's2', 's3', 's4'] as const;
 const numbers = ['t0', 't1'] as const;
-/** All keys of the store. */
+/** The range that covers all keys of this workload. */
 const all: StoreRange = { start: 's', end: 'u' };
 
-/** One key, or some, or all. */
+/** Returns a random range that covers one key, several keys or all keys. */
 export function anyBounds(random: Random): StoreRange {
   const start = random.pick(texts);
   return random.pick<StoreRange>([all, all, { start, end: `${start}\0` }, { start, end: 't' }]);
@@ -107,7 +109,7 @@ function operationOf(step: StoreStep): Operation {
   }
 }
 
-/** What the machines answer, as the history tells of it. */
+/** Converts a transaction result to the format of the linearizability history. */
 export function toldBy(result: TransactionResult): ToldOfTransaction {
   if (result.type === 'aborted') return { type: 'aborted' };
   const { succeeded, answers } = result;

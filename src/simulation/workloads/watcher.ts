@@ -15,8 +15,8 @@ type Connection = {
 };
 
 /**
- * Watches keys at one server after the other, from where it was, and demands to be told all of the
- * history: in order, each change once, and nothing else.
+ * Watches a key prefix and resumes on a random server after each disconnect. Checks that it
+ * receives exactly the committed changes, once each and in order.
  */
 export class SimulatedWatcher implements Watcher<WatchChange<'keys'>> {
   readonly #around: Surroundings;
@@ -24,12 +24,12 @@ export class SimulatedWatcher implements Watcher<WatchChange<'keys'>> {
   readonly #random: Random;
   readonly #prefix: string;
   #connection: Connection | undefined;
-  /** All changes up to this revision have been told; undefined before the first word. */
+  /** The revision up to which all changes were received. Undefined before the first message. */
   #through: number | undefined;
-  /** Behind the last change that was told, in the history. */
+  /** The offset in the model's change history after the last received change. */
   #place = 0;
   waitingBytes = 0;
-  /** Of a connection that is given up, nothing more is taken. */
+  /** Whether the connection is closed, so that the server must stop sending. */
   isGone = false;
 
   constructor(place: number, servers: readonly SimulatedServer[], around: Surroundings) {
@@ -39,7 +39,7 @@ export class SimulatedWatcher implements Watcher<WatchChange<'keys'>> {
     this.#prefix = this.#random.pick(['', '', 'a', 'x', 'n'] as const);
   }
 
-  /** Nothing is missing any more. */
+  /** Whether the watcher has received every committed change. */
   get isTold(): boolean {
     const { chronicle } = this.#around.oracle;
     return (
@@ -58,7 +58,7 @@ export class SimulatedWatcher implements Watcher<WatchChange<'keys'>> {
   tell(changes: readonly WatchChange<'keys'>[], through: number): void {
     const { chronicle } = this.#around.oracle;
     if (this.#through === undefined) this.#place = chronicle.placeAfter(through);
-    // Those of one revision have happened at once, and are told in any order.
+    // Changes within one revision are atomic and may arrive in any order.
     const ordered = [...changes].sort(
       (a, b) => a.revision - b.revision || (a.key < b.key ? -1 : 1),
     );
@@ -68,19 +68,19 @@ export class SimulatedWatcher implements Watcher<WatchChange<'keys'>> {
       const told = `${key} ${revision} ${value}`;
       const { change } = next ?? {};
       const expected = `${change?.key} ${change?.revision} ${change?.value}`;
-      demand(told === expected, `a watcher is told "${told}", and "${expected}" comes next`);
+      demand(told === expected, `a watcher received "${told}", expected "${expected}"`);
       this.#place = next?.place ?? this.#place;
       this.waitingBytes += key.length + (value?.length ?? 0);
       this.#around.marks.note('change told to a watcher');
     }
     const missed = chronicle.nextChange(this.#prefix, this.#place)?.change;
     const isAll = missed === undefined || missed.revision > through;
-    demand(isAll, `a watcher is told all up to ${through}, but not ${missed?.revision}`);
+    demand(isAll, `a watcher advanced to revision ${through} but missed ${missed?.revision}`);
     this.#through = Math.max(through, this.#through ?? 0);
   }
 
   end({ reason }: HostRefusal): void {
-    demand(reason === 'forgotten', `a watch ends: ${reason}`);
+    demand(reason === 'forgotten', `a watch ended unexpectedly: ${reason}`);
     this.#around.marks.note('watch forgotten');
     this.#leave();
     this.#through = undefined;
@@ -89,7 +89,7 @@ export class SimulatedWatcher implements Watcher<WatchChange<'keys'>> {
   #goOn(): void {
     const connection = this.#connection;
     const isBroken = connection?.life !== connection?.server.life || this.#random.chance(0.03);
-    // As the real client does: a server without a leader says nothing, and is given up.
+    // Like the real client, abandon a server that has no leader and therefore sends nothing.
     const isSilent = connection !== undefined && connection.server.replica?.leader === undefined;
     const isGivenUp = isSilent && this.#random.chance(0.2);
     if (connection === undefined || isBroken || isGivenUp) this.#connect();
@@ -109,7 +109,7 @@ export class SimulatedWatcher implements Watcher<WatchChange<'keys'>> {
     const wanted = { puts: true, deletes: true, withPrevious: false };
     const filter = { start, end: endOfPrefix(start), ...wanted };
     const stream = server.door.watch({ filter, after: this.#through }, this);
-    // It may have ended at once.
+    // The watch may have ended synchronously.
     if (stream !== undefined && !this.isGone) {
       this.#connection = { server, life: server.life, stream };
     }

@@ -9,18 +9,18 @@ import type { SimulatedDesk } from './job-gateway.ts';
 
 type Settling = Extract<Operation, { readonly op: 'jobs.settle' }>;
 export type WordOfWorker = Settling['words'][number];
-/** Says something of a job; `heard` runs once somebody has answered. */
+/** Submits a settle request for a job and runs the callback when the response arrives. */
 export type Say = (job: HandedJobs[number], word: WordOfWorker, heard: () => void) => void;
 
 const whims = ['works', 'works', 'works', 'sleeps', 'dies'] as const;
 type Whim = (typeof whims)[number];
 
-/** Jobs of one request, at most. */
+/** The maximum number of jobs in one claim. */
 const jobsMax = 3;
 
 /**
- * Waits for jobs, works on them, says what has come of them, and waits again. A moody one may die
- * over its work, or sleep beyond its lease and go on as if nothing had happened.
+ * A worker that claims, runs and settles jobs in a loop. A faulty worker may crash during a job, or
+ * stall past its lease and then continue as if it still held the job.
  */
 export class SimulatedWorker {
   readonly #name: string;
@@ -68,7 +68,7 @@ export class SimulatedWorker {
       leaseMs: this.#random.chance(0.5) ? this.#around.options.workload.ttlMs : undefined,
     };
     this.#desk.want(taker, jobs => this.#got(jobs));
-    // Long after that nobody waits any more.
+    // End the long poll after a random timeout.
     this.#after(this.#random.between(1, 5) * electionTimeoutMs, () => this.#desk.settle(id));
   }
 
@@ -110,8 +110,9 @@ export class SimulatedWorker {
   }
 
   /**
-   * The last word waits for those before it. With leases that are nearly used up, and no moods, a
-   * job whose lease ended each time did not come to rest in time (seed 1064).
+   * Returns how long a job runs, as a multiple of its lease. Reliable workers use at most half,
+   * because settle requests queue up and the lease could otherwise expire on every attempt (seed
+   * 1064).
    */
   #leasesTaken(whim: Whim): number {
     if (whim === 'sleeps') return this.#random.between(1, 3);

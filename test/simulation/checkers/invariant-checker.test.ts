@@ -20,14 +20,14 @@ const witness = (id: string, of: Replica): Witness => ({
   entryAt: () => undefined,
 });
 
-/** n0, elected in this term under a configuration that names n2. */
+/** Returns n0 as the leader of `term`, with a configuration that includes n2. */
 const leaderOf = (term: number): Replica => ({
   ...replica({ term, vote: 'n0', config: configOf(term) }),
   role: 'leader',
   leadership: {} as NonNullable<Replica['leadership']>,
 });
 
-/** n2 has left under a configuration of term 7. */
+/** Returns a checker that has seen n2 removed in term 7. */
 function oracleOfDeparture(): Oracle {
   const oracle = new Oracle(() => 0, 0);
   const { members, ...config } = configOf(7);
@@ -37,14 +37,14 @@ function oracleOfDeparture(): Oracle {
   return oracle;
 }
 
-test('whoever wins an older term late may still count on a server that has left since', t => {
+test('I13 allows a late leader of an older term to list a removed server as a voter', t => {
   t.notThrows(() => oracleOfDeparture().stepped(witness('n0', leaderOf(5))));
 });
 
-test('from the term of its departure on, nobody is elected who counts on a server that left', t => {
+test('I13 rejects a leader that lists a removed voter in or after the term of the removal', t => {
   for (const term of [7, 8]) {
     t.throws(() => oracleOfDeparture().stepped(witness('n0', leaderOf(term))), {
-      message: `I13: n0 leads term ${term} with n2, which left`,
+      message: `I13: n0 leads term ${term} with removed server n2 as a voter`,
     });
   }
 });

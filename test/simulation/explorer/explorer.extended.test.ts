@@ -3,14 +3,14 @@ import { explore } from '../../../src/simulation/explorer/explorer.ts';
 
 const none = { timeouts: 0, proposals: 0, crashes: 0, gossips: 0 };
 const elected = [
-  'n0 times out, n1 supports it',
+  'n0 times out, n1 grants a pre-vote',
   'deliver requestVote n0 > n1',
   'deliver requestVoteReply n1 > n0',
-  'n0 greets n1',
-  'n0 greets n2',
+  'n0 sends a heartbeat to n1',
+  'n0 sends a heartbeat to n2',
 ];
 
-test('whatever may happen in two elections of three servers: all of it', t => {
+test('invariants hold in every interleaving of two elections among three servers', t => {
   const bounds = { ...none, timeouts: 2, inFlightMax: 2, statesMax: 100_000 };
   const { states, depth, isComplete, violation } = explore(bounds);
   t.log(`${states} states, up to ${depth} actions`);
@@ -18,7 +18,7 @@ test('whatever may happen in two elections of three servers: all of it', t => {
   t.true(states > 3000);
 });
 
-test('an election, a crash and a greeting: all of it', t => {
+test('invariants hold in every interleaving of an election, a crash and a heartbeat', t => {
   const bounds = { ...none, timeouts: 1, crashes: 1, gossips: 1, inFlightMax: 2 };
   const { states, depth, isComplete, violation } = explore({ ...bounds, statesMax: 100_000 });
   t.log(`${states} states, up to ${depth} actions`);
@@ -26,7 +26,7 @@ test('an election, a crash and a greeting: all of it', t => {
   t.true(states > 20_000);
 });
 
-test('a proposal under a new leader, with all orders of its messages: all of it', t => {
+test('invariants hold in every message order for a proposal to a new leader', t => {
   const bounds = { ...none, proposals: 1, inFlightMax: 3, statesMax: 100_000 };
   const { states, depth, isComplete, violation } = explore(bounds, elected);
   t.log(`${states} states, up to ${depth} actions`);
@@ -34,7 +34,7 @@ test('a proposal under a new leader, with all orders of its messages: all of it'
   t.true(states > 5000);
 });
 
-test('a second election while the first leader still writes: the first 30,000 states', t => {
+test('invariants hold in the first 30,000 states of an election concurrent with a write', t => {
   const bounds = { ...none, timeouts: 1, proposals: 1, gossips: 1, inFlightMax: 2 };
   const { states, depth, violation } = explore({ ...bounds, statesMax: 30_000 }, elected);
   t.log(`${states} states, up to ${depth} actions`);
