@@ -3,10 +3,10 @@ import { inFile, type Mutant, mutant } from './mutant.ts';
 const archive = 'storage/archive/journal-archive.ts';
 const reader = 'host/core/journal-reader.ts';
 
-/** Bugs of reading and keeping what was posted. */
+/** Mutants of journal reads, the journal archive and backup files. */
 export const backupMutants: readonly Mutant[] = [
   mutant(
-    'objects whose place was cut off the log get the content of the first ones that are left',
+    'reading compacted journal entries returns the content of later entries',
     inFile(reader, 'if (place.index < log.firstIndex) {', 'if (!log) {'),
     inFile(
       reader,
@@ -20,12 +20,12 @@ export const backupMutants: readonly Mutant[] = [
     ),
   ),
   mutant(
-    'a file of entries that is gone is read past',
+    'a journal read skips a missing archive file',
     inFile(reader, 'demandNext(batch, next, { from, throughSeq });', ''),
     inFile(archive, 'if (file.firstSeq > next) throw', 'if (!file) throw'),
   ),
   mutant(
-    'files of entries that are lost count as dropped by the retention rule',
+    'lost archive files are treated as deleted by retention',
     inFile(
       archive,
       'return this.#floor.lastSeq === 0 ? undefined : this.#floor.firstSeq;',
@@ -33,7 +33,7 @@ export const backupMutants: readonly Mutant[] = [
     ),
   ),
   mutant(
-    'a backup is read up to its first end, whatever follows',
+    'trailing data after the end of a backup is ignored',
     inFile('storage/snapshot/backup-file.ts', 'if (await reader.isAtEnd()) return;', 'return;'),
   ),
 ];

@@ -1,11 +1,14 @@
 import type { Mutant } from './mutant.ts';
 
-/** Something that sees bugs without any seeds: what is wrong, in words, or nothing. */
+/**
+ * A check that can kill mutants without the simulator. `run` returns a failure message or
+ * undefined.
+ */
 export type Checker = {
   readonly name: string;
-  /** The folders of `src` whose bugs it sees. */
+  /** The top-level directories of `src` that this checker covers. */
   readonly rooms?: readonly string[];
-  /** Or it sees those alone that are hunted in this way. */
+  /** If set, the checker runs only for mutants with this focus. */
   readonly focus?: Mutant['focus'];
   run(): Promise<string | undefined> | string | undefined;
 };

@@ -1,6 +1,8 @@
 import type { Checker } from './checker.ts';
 
-/** Loaded when they are needed: a hunt begins three hundred times, and needs few of them. */
+/**
+ * Checker suites are loaded lazily, because each mutant runs in a new process and needs only a few.
+ */
 const lists = {
   core: () => import('./checkers/core.ts'),
   host: () => import('./checkers/host.ts'),
@@ -30,10 +32,12 @@ const listOfFocus: Readonly<Record<string, List>> = {
   gateway: 'doors',
 };
 
-/** Whether bugs that are hunted in this way are seen by checkers of their own, and by no seeds. */
+/** Returns whether mutants with this focus use dedicated checkers instead of the simulator. */
 export const isAlone = (focus: string): boolean => Object.hasOwn(listOfFocus, focus);
 
-/** Those that see bugs of the focus, or else of the rooms. */
+/**
+ * Loads the dedicated checkers for `focus` or, if there are none, those for the mutated modules.
+ */
 export async function checkersFor(
   focus: string,
   rooms: readonly string[],

@@ -4,10 +4,10 @@ const stamps = 'consensus/replication/timestamps.ts';
 const expiry = 'host/expiry.ts';
 const idempotency = 'machines/runtime/idempotency-keys.ts';
 
-/** Time that jumps, stands still, or is counted twice; and state that forgets with it. */
+/** Mutants of entry timestamps, the log clock and time-based expiry. */
 export const clockMutants: readonly Mutant[] = [
   machineMutant(
-    'a leader whose clock is behind repeats the last stamp of its log',
+    'a leader with a lagging clock repeats the last timestamp in its log',
     inFile(stamps, 'stampOf({ leadership }: Replica', 'stampOf({ leadership, log }: Replica'),
     inFile(
       stamps,
@@ -16,19 +16,19 @@ export const clockMutants: readonly Mutant[] = [
     ),
   ),
   machineMutant(
-    'stamps follow the wall clock, which is set while its leader leads',
+    'entry timestamps follow wall-clock jumps within a term',
     inFile(stamps, 'return stampAt(leadership.stampsFrom, now);', 'return wallMs;'),
   ),
   machineMutant(
-    'the clocks of two leaders are compared',
+    'the log clock compares timestamps from different leaders',
     inFile('machines/runtime/log-clock.ts', 'term === clock.term ?', 'clock.term > 0 ?'),
   ),
   mutant(
-    'nobody lets time pass when nobody writes',
+    'log time does not advance without client writes',
     inFile(expiry, 'if (delayMs <= 0) this.#tick();', 'if (delayMs === 0.5) this.#tick();'),
   ),
   mutant(
-    'a leader ticks once in its life',
+    'a leader proposes only one clock tick',
     inFile(
       expiry,
       'requests.appliedAt(answer.position, () => {\n          this.#isProposed = false;\n',
@@ -36,7 +36,7 @@ export const clockMutants: readonly Mutant[] = [
     ),
   ),
   machineMutant(
-    'a full room forgets idempotency keys however young they are',
+    'a full idempotency table evicts keys before their guaranteed lifetime',
     inFile(
       idempotency,
       'if (!isOver || ageMs < limits.promisedMs) return;',
@@ -44,11 +44,11 @@ export const clockMutants: readonly Mutant[] = [
     ),
   ),
   machineMutant(
-    'an idempotency key that is past its time still answers',
+    'an expired idempotency key still returns its cached result',
     inFile(idempotency, ' && nowMs - use.atMs < limits.lifetimeMs ?', ' ?'),
   ),
   machineMutant(
-    'idempotency keys behind one that was forgotten are not found',
+    'deleting an idempotency key breaks lookups of colliding keys',
     inFile(
       'machines/runtime/idempotency-table.ts',
       '      slots[gap] = next;\n      gap = slot;\n',

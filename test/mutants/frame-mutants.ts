@@ -5,10 +5,10 @@ const sessions = 'machines/runtime/sessions.ts';
 const records = 'machines/runtime/snapshot-records.ts';
 const raised = 'machines/runtime/restored-state.ts';
 
-/** Requests that count twice or not at all, and states that come back as others. */
+/** Mutants of request deduplication, snapshots and restore in the state machine runtime. */
 export const frameMutants: readonly Mutant[] = [
   machineMutant(
-    'answers are forgotten before the client says that it needs them no more',
+    'a session drops results before the client acknowledges them',
     inFile(
       sessions,
       'Math.max(session.floor, ackedBelow);',
@@ -16,7 +16,7 @@ export const frameMutants: readonly Mutant[] = [
     ),
   ),
   machineMutant(
-    'what a client needs no more it may ask for again',
+    'the acknowledged sequence number of a session can decrease',
     inFile(
       sessions,
       'session.floor = Math.max(session.floor, ackedBelow);',
@@ -24,11 +24,11 @@ export const frameMutants: readonly Mutant[] = [
     ),
   ),
   machineMutant(
-    'a request that was forgotten takes effect again',
+    'a request is applied again after its result was dropped',
     inFile(sessions, 'session === undefined || sequence < session.floor', 'session === undefined'),
   ),
   machineMutant(
-    'who has no session writes all the same',
+    'a request without a session is applied',
     inFile(
       sessions,
       "return { type: 'sessionExpired' };",
@@ -41,11 +41,11 @@ export const frameMutants: readonly Mutant[] = [
     ),
   ),
   machineMutant(
-    'a snapshot forgets what clients need no more',
+    'a snapshot omits the acknowledged sequence number of sessions',
     inFile(sessions, 'openSession(sessions, id, floor);', 'openSession(sessions, id);'),
   ),
   machineMutant(
-    'what could not be done is remembered under its idempotency key',
+    'an aborted transaction is cached under its idempotency key',
     inFile(
       frame,
       "  if (result.type === 'aborted') return result;\n  keep(state, draft);\n",
@@ -53,7 +53,7 @@ export const frameMutants: readonly Mutant[] = [
     ),
   ),
   machineMutant(
-    'an answer out of the idempotency keys counts as an effect',
+    'an idempotent replay is reported as having had an effect',
     inFile(
       frame,
       "hadEffect: use === undefined && result.type !== 'aborted'",
@@ -61,7 +61,7 @@ export const frameMutants: readonly Mutant[] = [
     ),
   ),
   machineMutant(
-    'all requests of an entry see what was there before it',
+    'requests do not see the writes of earlier requests in the same entry',
     inFile(
       frame,
       '  const session = useSession(state.sessions, id);\n',
@@ -75,11 +75,11 @@ export const frameMutants: readonly Mutant[] = [
     ),
   ),
   machineMutant(
-    'a restored cluster gives out tokens of the old one',
+    'a restored cluster reissues tokens of the original cluster',
     inFile(raised, 'token: Math.max(state.token, floor),', 'token: state.token,'),
   ),
   machineMutant(
-    'a restored cluster counts its revisions on from the backup',
+    'a restored cluster reuses revisions issued after the backup',
     inFile(
       'machines/kv/machine.ts',
       'Math.max(newestRevision(state), floor)',
@@ -87,11 +87,11 @@ export const frameMutants: readonly Mutant[] = [
     ),
   ),
   machineMutant(
-    'sessions of the old cluster live on in the restored one',
+    'sessions survive a restore from backup',
     inFile(raised, '    sessions: createSessions(state.limits.sessions),\n', ''),
   ),
   machineMutant(
-    'a snapshot forgets since when idempotency keys were forgotten',
+    'a snapshot omits the last eviction time of idempotency keys',
     inFile(
       records,
       '...empty.idempotency, maxBytes, forgottenAtMs, uses }',
@@ -99,7 +99,7 @@ export const frameMutants: readonly Mutant[] = [
     ),
   ),
   mutant(
-    'a snapshot forgets how much room idempotency keys have',
+    'a snapshot omits the size limit of the idempotency table',
     inFile(
       records,
       '...empty.idempotency, maxBytes, forgottenAtMs, uses }',
@@ -107,7 +107,7 @@ export const frameMutants: readonly Mutant[] = [
     ),
   ),
   mutant(
-    'a snapshot forgets the level',
+    'a snapshot omits the feature level',
     inFile(
       records,
       '...{ appliedIndex, level, clock, token, sessions },',

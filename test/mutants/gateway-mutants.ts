@@ -11,30 +11,30 @@ const feed = 'client/watch/watch-feed.ts';
 const words = 'api/watch-events.ts';
 const idempotency = 'gateway/http/request/idempotency.ts';
 
-/** Bugs in what a client server decides on its own. */
+/** Mutants of the gateway and the client library. */
 export const gatewayMutants: readonly Mutant[] = [
   gatewayMutant(
-    'a name that begins like an address is served (DNS rebinding)',
+    'a host name that starts with an IP address is allowed (DNS rebinding)',
     inFile(host, 'isIPv4(name) ||', '/^\\d+\\.\\d+\\.\\d+\\.\\d+/.test(name) ||'),
   ),
   gatewayMutant(
-    'a name that ends like a listed one is served',
+    'a host name that ends with an allowed name is allowed',
     inFile(host, 'withoutDot(other) === name', 'name.endsWith(withoutDot(other))'),
   ),
   gatewayMutant(
-    'a page of objects may leave some out in the middle',
+    'a journal page with a gap is accepted',
     inFile(page, 'seq !== first.seq + at', 'seq < first.seq + at'),
   ),
   gatewayMutant(
-    'a page of objects may begin too late',
+    'a journal page that starts too late is accepted',
     inFile(page, ' && first.seq <= firstKept', ''),
   ),
   gatewayMutant(
-    'an empty page is whole, whatever there is',
+    'an empty journal page is always treated as complete',
     inFile(page, 'return expected <= lastSeq ? expected : undefined;', 'return undefined;'),
   ),
   gatewayMutant(
-    'whoever the leader has ever heard follows it',
+    'a member counts as following regardless of when it was last heard from',
     inFile(
       member,
       'return ageMs + seenAgeMs <= own.fact.timing.electionTimeoutMs;',
@@ -42,15 +42,15 @@ export const gatewayMutants: readonly Mutant[] = [
     ),
   ),
   gatewayMutant(
-    'a server that speaks, and has seen no round of the leader for long, follows it',
+    'a reachable member counts as following without recent leader heartbeats',
     inFile(member, 'return ageMs + seenAgeMs <=', 'return ageMs <='),
   ),
   gatewayMutant(
-    'a voter without a vote helps to survive failures',
+    'a member that cannot vote counts towards fault tolerance',
     inFile(health, 'sound.length - quorumSize', 'following.length - quorumSize'),
   ),
   gatewayMutant(
-    'whoever is awaited is not missed',
+    'the health check omits members that have not joined yet',
     inFile(
       health,
       "|| standing === 'voter') return inWay;",
@@ -58,15 +58,15 @@ export const gatewayMutants: readonly Mutant[] = [
     ),
   ),
   gatewayMutant(
-    'an event counts as seen before its revision is told whole',
+    'the watch cursor advances before a revision is fully delivered',
     inFile(words, 'if (told[place + 1]?.[2] !== revision) seen = revision;', 'seen = revision;'),
   ),
   gatewayMutant(
-    'who comes back is told the last revision once more',
+    'a resumed watch repeats the last revision',
     inFile(words, 'revision > seen);', 'revision >= seen);'),
   ),
   gatewayMutant(
-    'a watcher that was told that it is too slow is still pinged',
+    'a watch closed for being too slow still receives pings',
     inFile(
       'gateway/http/sse-response.ts',
       'if (!this.#response.writableEnded) this',
@@ -74,67 +74,67 @@ export const gatewayMutants: readonly Mutant[] = [
     ),
   ),
   gatewayMutant(
-    'what was asked in the query has no part in what an idempotency key was used for',
+    'the idempotency fingerprint omits the query string',
     inFile(idempotency, 'ctx.path, ctx.querystring,', 'ctx.path,'),
   ),
   gatewayMutant(
-    'the body has no part in what an idempotency key was used for',
+    'the idempotency fingerprint omits the body',
     inFile(idempotency, '.update(body)', '.update(body.subarray(1e9))'),
   ),
   gatewayMutant(
-    'the type of a value has no part in what an idempotency key was used for',
+    'the idempotency fingerprint omits Content-Type',
     inFile(idempotency, "[...headerNames, 'Content-Type']", '[...headerNames]'),
   ),
   gatewayMutant(
-    'conditions have no part in what an idempotency key was used for',
+    'the idempotency fingerprint omits conditional headers',
     inFile(idempotency, "[...headerNames, 'Content-Type']", "['Content-Type']"),
   ),
   gatewayMutant(
-    'who waits longer asks for something else under an idempotency key',
+    'the idempotency fingerprint includes the request deadline',
     inFile(idempotency, "'Content-Type']", "'Content-Type', 'X-Deadline-Ms']"),
   ),
   gatewayMutant(
-    'pages go on at no revision',
+    'a key cursor with a revision below 1 is accepted',
     inFile('gateway/kv/key-cursor.ts', ' || revision < 1', ''),
   ),
   gatewayMutant(
-    "a made-up cursor leads to the cluster's own keys",
+    'a forged cursor can reach reserved keys',
     inFile('gateway/kv/key-cursor.ts', ' && !isReserved(start)', ''),
   ),
   gatewayMutant(
-    'a made-up cursor begins at a key that there cannot be',
+    'a forged cursor with an oversized key is accepted',
     inFile('gateway/kv/key-cursor.ts', '(start, keyMaxBytes)', '(start, textMaxLength)'),
   ),
   gatewayMutant(
-    'a content type that no header can carry is kept',
+    'a content type that is invalid in an HTTP header is stored',
     inFile('gateway/http/request/content-type.ts', '.regex(inHeader,', '.regex(/^/,'),
   ),
   gatewayMutant(
-    'what other doors have kept is served under whatever type it has',
+    'an invalid stored content type is sent in the response',
     inFile('gateway/http/request/content-type.ts', '? type : unknownType', '? type : type'),
   ),
   gatewayMutant(
-    'a range with its ends turned round is taken for one',
+    'a key range whose start is after its end is accepted',
     inFile('gateway/kv/key-range.ts', "end !== '' && start >= end", "end !== '' && start === end"),
   ),
   gatewayMutant(
-    'that nothing was there before is not told',
+    'a watch event omits prev for a newly created key',
     inFile(words, 'withPrevious ? { prev: before }', 'withPrevious && before ? { prev: before }'),
   ),
   gatewayMutant(
-    'what was there before is told to whoever did not ask',
+    'a watch event includes prev although it was not requested',
     inFile(words, 'withPrevious ? { prev: before }', 'withPrevious || before ? { prev: before }'),
   ),
   gatewayMutant(
-    'a job on its way through a cut arrives with what is left of its lease',
+    'a job delayed by a reconnect is delivered without renewing its lease',
     inFile(claims, 'this.#wasOpen = true;', ''),
   ),
   gatewayMutant(
-    'a job on its way is delivered although its renewal was refused',
+    'a delayed job is delivered although its renewal was rejected',
     inFile(claims, "?.type === 'accepted'", ' !== undefined'),
   ),
   gatewayMutant(
-    'a job on its way to a client server that stops is left to its lease',
+    'a stopping gateway does not release jobs that are in flight',
     inFile(claims, 'this.#abandoned.size + this.#unansweredCount', 'this.#unansweredCount'),
   ),
   gatewayMutant(

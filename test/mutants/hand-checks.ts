@@ -3,7 +3,7 @@ import { told, toldLeaderships } from '../common/events/told-leadership.ts';
 import { checkOddFile, oddFiles } from '../config/odd-files.ts';
 import { findIn, recordChecks } from '../server/kept-records.ts';
 
-/** What people write, and what is written for them: the first thing that is not as it shall be. */
+/** Checks configuration parsing and the text log files. Returns the first failure, or undefined. */
 export function checkHands(): string | undefined {
   for (const file of oddFiles) {
     const problem = checkOddFile(file);

@@ -3,10 +3,10 @@ import { handMutant, inFile, type Mutant } from './mutant.ts';
 const sentences = 'common/events/dump-messages.ts';
 const records = 'server/mirrors/text-mirror.ts';
 
-/** Bugs in what people write, and in what is written for them. */
+/** Mutants of configuration parsing and the text log files. */
 export const handMutants: readonly Mutant[] = [
   handMutant(
-    'a server that the file lists twice counts once, without a word',
+    'a duplicate server in the configuration file is silently ignored',
     inFile(
       'config/load-configuration.ts',
       'document.repeated;',
@@ -14,15 +14,15 @@ export const handMutants: readonly Mutant[] = [
     ),
   ),
   handMutant(
-    'localhost and 127.0.0.1 with one port are two places',
+    'localhost and 127.0.0.1 with the same port count as different addresses',
     inFile('config/cluster-configuration.ts', 'canonicalHost(host)', 'host'),
   ),
   handMutant(
-    'the records tell of a leader that still waits for the lease of another one',
+    'dump.txt announces a leader that is still waiting for the old lease',
     inFile(sentences, '    if (this.#isWaiting) return [];\n', ''),
   ),
   handMutant(
-    'the records tell of a renewed lease while another one may hold the old',
+    'dump.txt reports a lease renewal while the old lease may be valid',
     inFile(
       sentences,
       'this.#isWaiting ? [] : [...this.rest(), ...own]',
@@ -30,7 +30,7 @@ export const handMutants: readonly Mutant[] = [
     ),
   ),
   handMutant(
-    'a leader that was deposed while it waited never renews again in the records',
+    'dump.txt omits all renewals after a waiting leader steps down',
     inFile(
       sentences,
       "case 'steppedDown':\n        this.#isWaiting = false;",
@@ -38,15 +38,15 @@ export const handMutants: readonly Mutant[] = [
     ),
   ),
   handMutant(
-    'a start with an empty directory wipes the old text log',
+    'starting with an empty data directory erases the old text log',
     inFile(records, 'isNew && fileSize(path) > 0', '!isNew && fileSize(path) > 1e9'),
   ),
   handMutant(
-    'the text log that was kept aside is written over by the next one',
+    'a preserved text log is overwritten by the next one',
     inFile(records, 'existsSync(path);', 'existsSync(path) && count > 9;'),
   ),
   handMutant(
-    'everybody may read the records',
+    'the text log files are world-readable',
     inFile(records, 'const fileMode = 0o600;', 'const fileMode = 0o644;'),
   ),
 ];

@@ -5,22 +5,22 @@ const loop = 'host/core/apply-loop.ts';
 const watch = 'host/core/machine-watch.ts';
 const runner = 'host/core/effect-runner.ts';
 
-/** Bugs around the core, where no checker looked while the simulator had imitations of its own. */
+/** Mutants of the host: read barriers, the apply loop, effects, snapshots and watches. */
 export const hostMutants: readonly Mutant[] = [
   mutant(
-    'a quorum read does not wait for what it must show',
+    'a quorum read does not wait for its read index to be applied',
     inFile(gate, 'this.#whenApplied(answer.index, ', 'this.#whenApplied(0, '),
   ),
   leaseMutant(
-    'a lease read does not wait for what it must show',
+    'a lease read does not wait for its read index to be applied',
     inFile(gate, 'this.#whenApplied(begun.index, ', 'this.#whenApplied(0, '),
   ),
   mutant(
-    'a bounded read does not wait for what it must show',
+    'a bounded read does not wait for its read index to be applied',
     inFile(gate, 'this.#whenApplied(horizon.upTo.index, ', 'this.#whenApplied(0, '),
   ),
   mutant(
-    'a bounded read waits for what it must show as long as any other',
+    'a bounded read waits longer than its staleness bound',
     inFile(
       gate,
       'applyLoop.state.appliedIndex, end, boundMs);',
@@ -28,11 +28,11 @@ export const hostMutants: readonly Mutant[] = [
     ),
   ),
   mutant(
-    'the age of a bounded read is not looked at again',
+    'a bounded read does not recheck staleness before responding',
     inFile(gate, 'if (staleMs > maxStalenessMs) {', 'if (staleMs < 0) {'),
   ),
   mutant(
-    'a leader promises freshness before it has committed an entry of its own',
+    'a leader guarantees freshness before committing an entry in its term',
     inFile(
       'consensus/reads/bounded-staleness.ts',
       'leadership.confirmedRound === 0 || commit.term !== term',
@@ -40,7 +40,7 @@ export const hostMutants: readonly Mutant[] = [
     ),
   ),
   mutant(
-    'the horizon counts from the answer',
+    'staleness is measured from the heartbeat reply instead of the request',
     inFile(
       'consensus/step.ts',
       'learnHorizon(replica, body)',
@@ -48,7 +48,7 @@ export const hostMutants: readonly Mutant[] = [
     ),
   ),
   mutant(
-    'what is committed while the loop runs waits for the next commit',
+    'entries committed during apply wait for the next commit',
     inFile(
       loop,
       'while (this.state.appliedIndex < this.#target && !this.#isStopped) {',
@@ -56,7 +56,7 @@ export const hostMutants: readonly Mutant[] = [
     ),
   ),
   mutant(
-    'a vote is told before it is durable',
+    'the host persists a vote only after sending it',
     inFile(
       runner,
       'return durably(() => metadata.persistVote(effect.term, effect.vote));',
@@ -64,11 +64,11 @@ export const hostMutants: readonly Mutant[] = [
     ),
   ),
   mutant(
-    'a configuration is not kept',
+    'a configuration is not persisted',
     inFile(runner, 'durably(() => metadata.persistConfig(effect.config));', ''),
   ),
   mutant(
-    'a snapshot holds more than its position says',
+    'a snapshot includes state newer than its position',
     inFile(
       'host/core/snapshotter.ts',
       'captureState(state)',
@@ -76,15 +76,15 @@ export const hostMutants: readonly Mutant[] = [
     ),
   ),
   mutant(
-    'the log is cut before what was posted is in the archive',
+    'the log is compacted before its journal entries are archived',
     inFile('host/core/compactor.ts', 'await archive.add(archivable(sources, index), index);', ''),
   ),
   mutant(
-    'a fetched snapshot takes the place of the log, and not of the state',
+    'a fetched snapshot replaces the log but not the state',
     inFile('host/core/snapshot-installer.ts', 'this.#options.install(ready.state);', ''),
   ),
   mutant(
-    'a watch skips what does not fit into a message',
+    'a watch skips changes that do not fit in one message',
     inFile(
       watch,
       'this.#through = found.through;',
@@ -92,11 +92,11 @@ export const hostMutants: readonly Mutant[] = [
     ),
   ),
   mutant(
-    'a watch that goes on at another server begins with the present',
+    'a watch resumed on another server starts at the current revision',
     inFile(watch, 'watch.after ?? placeOf', 'placeOf'),
   ),
   mutant(
-    'a watcher that reads slowly is not told what it had no room for',
+    'a slow watcher loses changes when its backlog is full',
     inFile(
       watch,
       'this.#watcher.waitingBytes > backlogMaxBytes) return;',
@@ -105,7 +105,7 @@ export const hostMutants: readonly Mutant[] = [
     ),
   ),
   mutant(
-    'posted objects are numbered by batch',
+    'journal sequence numbers advance per batch instead of per entry',
     inFile(
       'host/core/journal-reader.ts',
       'next = batch.firstSeq + batch.count;',

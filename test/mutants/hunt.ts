@@ -3,12 +3,12 @@ import { checkersFor, isAlone } from './checkers.ts';
 import type { Found, HuntResult } from './run-mutants.ts';
 
 /*
- * Runs in a process of its own, beside a planted bug, and says who has found it. What found it last
- * time, a seed or a checker, comes first: as long as it does, the verdict needs no luck.
+ * Runs as a child process inside a mutated build and prints which check killed the mutant. The seed
+ * or checker that killed it last time runs first, which keeps the result reproducible.
  */
 
 const seedsMax = 20_000;
-/** Of this process, however busy the machine is. */
+/** A limit on CPU time, so that it does not depend on machine load. */
 const timeLimitMs = 150_000;
 const [focus = 'all', planted = '', witness = ''] = process.argv.slice(2);
 const rooms = planted.split(',');
@@ -28,7 +28,7 @@ async function hunt(): Promise<Found | undefined> {
   return isAlone(focus) ? undefined : simulate();
 }
 
-/** The simulator is large, and most bugs are found without it. */
+/** The simulator is loaded lazily because it is large and most mutants are killed without it. */
 const simulator = () => import('./seeds.ts');
 
 async function simulate(): Promise<Found | undefined> {
@@ -49,8 +49,8 @@ async function judge(seed: number): Promise<Found | undefined> {
 }
 
 /**
- * What a check has found, or what the program says that has stopped. If it only breaks, no check
- * has looked.
+ * Runs a check and returns its failure message. A SyntaxError, ReferenceError or TypeError suggests
+ * an invalid mutant and does not count as a kill.
  */
 async function told(check: Checker['run']): Promise<string | undefined> {
   try {

@@ -3,10 +3,10 @@ import { inFile, type Mutant, mutant } from './mutant.ts';
 const adoption = 'consensus/membership/validate-config.ts';
 const plausible = 'consensus/gossip/bounds-check.ts';
 
-/** Servers that believe whom they should not. */
+/** Mutants that make a server trust messages it should reject. */
 export const identityMutants: readonly Mutant[] = [
   mutant(
-    'a message of another cluster is read',
+    'a message from another cluster is accepted',
     inFile(
       'consensus/state/cluster-identity.ts',
       '    ? one.clusterId === two.clusterId\n    : one.clusterName === two.clusterName;',
@@ -14,7 +14,7 @@ export const identityMutants: readonly Mutant[] = [
     ),
   ),
   mutant(
-    'a configuration is believed whoever sends it',
+    'a configuration from a non-member is accepted',
     inFile(
       adoption,
       "  if (!isMember(config, sender) && !isMember(own, sender)) return 'stranger';\n",
@@ -22,7 +22,7 @@ export const identityMutants: readonly Mutant[] = [
     ),
   ),
   mutant(
-    'a configuration is adopted that has no voter in common with ours',
+    'a configuration that shares no voter with the current one is adopted',
     inFile(
       adoption,
       "isMember(config, identity) || sharesVoter(own, config) ? undefined : 'unrelated'",
@@ -30,7 +30,7 @@ export const identityMutants: readonly Mutant[] = [
     ),
   ),
   mutant(
-    'voters are told apart by their names alone, not by their directories',
+    'voters are identified by server ID without the directory ID',
     inFile(adoption, 'other.id === id && other.directoryId === directoryId', 'other.id === id'),
     inFile(
       adoption,
@@ -39,15 +39,15 @@ export const identityMutants: readonly Mutant[] = [
     ),
   ),
   mutant(
-    'who slept while all others were replaced is not reached any more',
+    'a member cannot rejoin if all its peers were replaced while it was offline',
     inFile(adoption, 'isMember(config, identity) || sharesVoter', 'sharesVoter'),
   ),
   mutant(
-    'a term is believed however far it leaps',
+    'an arbitrarily large term increase is accepted',
     inFile(plausible, 'Math.min(countMax, term + leapMax)', 'Math.max(term, 2 ** 53)'),
   ),
   mutant(
-    'an answer to a question that is still to come is believed',
+    'a heartbeat reply with a future probe timestamp is accepted',
     inFile(plausible, "beyond(now, 'probeMs'", "beyond(countMax, 'probeMs'"),
   ),
 ];

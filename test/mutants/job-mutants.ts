@@ -1,6 +1,6 @@
 import { aimedAt, inFile, type Mutant, mutant } from './mutant.ts';
 
-/** Of the machine: no seeds, but its model. */
+/** These mutants are checked against the jobs reference model instead of the simulator. */
 const jobMutant = aimedAt('jobs');
 const sdkMutant = aimedAt('gateway');
 
@@ -11,14 +11,14 @@ const table = 'machines/jobs/job-table.ts';
 const state = 'machines/jobs/state.ts';
 const dispatcher = 'host/jobs/dispatcher.ts';
 
-/** Bugs of the queue: of what a job goes through, and of how workers get it. */
+/** Mutants of the job lifecycle, the dispatcher and the jobs SDK. */
 export const jobMutants: readonly Mutant[] = [
   jobMutant(
-    'a worker that has lost its job settles it all the same',
+    'a worker can settle a job with a stale token',
     inFile(working, 'token !== said.token || token === 0', 'token < said.token || token === 0'),
   ),
   jobMutant(
-    'an attempt whose lease has ended does not count',
+    'an expired lease does not count as an attempt',
     inFile(
       life,
       "else fail(draft, job, { end: timesOutAtMs <= nowMs ? 'timedOut' : 'leaseExpired' });",
@@ -26,7 +26,7 @@ export const jobMutants: readonly Mutant[] = [
     ),
   ),
   jobMutant(
-    'a job that is cancelled while it is ready stays in the count of its queue',
+    'the ready count of a queue never drops to zero',
     inFile(
       'machines/jobs/queue-index.ts',
       '    this.#readyCount -= 1;\n',
@@ -34,7 +34,7 @@ export const jobMutants: readonly Mutant[] = [
     ),
   ),
   jobMutant(
-    'a job of a name that is taken takes the place of the one that has it',
+    'a job with a duplicate name replaces the existing job',
     inFile(
       'machines/jobs/add.ts',
       'if (known !== undefined) return { number',
@@ -42,15 +42,15 @@ export const jobMutants: readonly Mutant[] = [
     ),
   ),
   jobMutant(
-    'however much is due happens in one entry',
+    'the limit on due jobs per entry is exceeded',
     inFile(life, 'while (count < limit) {', 'while (count < 2 * limit) {'),
   ),
   jobMutant(
-    'a job that is given back goes to the end of the line',
+    'a released job moves to the back of the queue',
     inFile(life, 'claim?.place ?? draft.nextToken()', 'draft.nextToken()'),
   ),
   jobMutant(
-    'a snapshot of jobs shows what has changed since it was begun',
+    'a jobs snapshot includes changes made after it started',
     inFile(
       'common/collections/radix-map.ts',
       '    this.#owner = {};\n    return entriesOf',
@@ -58,7 +58,7 @@ export const jobMutants: readonly Mutant[] = [
     ),
   ),
   jobMutant(
-    'what an aborted transaction has done to jobs is not undone',
+    'job changes of an aborted transaction are not fully rolled back',
     inFile(
       state,
       'for (const change of made.reverse()) table.replace(change.after, change.before);',
@@ -66,11 +66,11 @@ export const jobMutants: readonly Mutant[] = [
     ),
   ),
   jobMutant(
-    'what an aborted transaction has done to jobs is undone from the front',
+    'job changes of an aborted transaction are rolled back in the wrong order',
     inFile(state, 'made.reverse()', 'made'),
   ),
   jobMutant(
-    'of the jobs that are done the newest goes when there are too many',
+    'retention deletes the newest finished job instead of the oldest',
     inFile(
       life,
       'table.get(table.queue(job.queue)?.lineOf(state).first?.[1] ?? 0)',
@@ -78,19 +78,19 @@ export const jobMutants: readonly Mutant[] = [
     ),
   ),
   jobMutant(
-    'a request that two leaders have served gets jobs twice',
+    'a claim served by two leaders receives jobs twice',
     inFile(working, 'if (table.claimed(taker.id).length > 0) continue;', ''),
   ),
   jobMutant(
-    'a heartbeat renews the lease, and not the moment at which it ends',
+    'a job heartbeat renews the lease but not its expiry timer',
     inFile(life, 'dueAtMs: claimEndsAt(renewed), run', 'run'),
   ),
   jobMutant(
-    'the lease of a job is judged by the clocks of people',
+    'job leases use wall-clock time',
     inFile(life, 'leaseEndsAtMs: nowMs + leaseMs,', 'leaseEndsAtMs: draft.at.wallMs + leaseMs,'),
   ),
   jobMutant(
-    'a job that is claimed again still belongs to the old request',
+    'a reclaimed job still belongs to its previous claim',
     inFile(
       table,
       '    numbers?.delete(job.number);\n',
@@ -98,11 +98,11 @@ export const jobMutants: readonly Mutant[] = [
     ),
   ),
   jobMutant(
-    'a result that comes twice is refused the second time',
+    'a retried completion is rejected',
     inFile(working, "end === 'done' && said.result === run.result", "end !== 'done'"),
   ),
   mutant(
-    'whoever waits no longer is told that it has nothing, before that is known',
+    'a cancelled claim is reported as empty before its outcome is known',
     inFile(
       dispatcher,
       'this.#promised.has(id) || (want !== undefined && !this.#isServing)',
@@ -110,19 +110,19 @@ export const jobMutants: readonly Mutant[] = [
     ),
   ),
   mutant(
-    'workers are forgotten for whom a leader could propose nothing',
+    'waiting claims are dropped when a proposal fails',
     inFile(dispatcher, '    this.#waitOn(wants);\n    this.#callOff ??=', '    this.#callOff ??='),
   ),
   mutant(
-    'jobs that have not reached their worker stay with it until its lease ends',
+    'undelivered jobs stay claimed until their lease expires',
     inFile(dispatcher, 'if (desk.isClosed) this.#giveBack(id);', 'if (desk.isClosed) return true;'),
   ),
   mutant(
-    'whoever comes back is told of jobs that are on their way to the next one',
+    'a retried claim returns jobs that are being released',
     inFile(dispatcher, '    if (this.#returning.has(id)) return false;\n', ''),
   ),
   mutant(
-    'who asks a server that leads no more waits there until it leads again',
+    'a claim sent to a former leader waits until it is re-elected',
     inFile(
       dispatcher,
       '    if (desk.isClosed) return;\n    const { id } = taker;',
@@ -130,7 +130,7 @@ export const jobMutants: readonly Mutant[] = [
     ),
   ),
   mutant(
-    'jobs are taken from workers that have them when a connection breaks',
+    'delivered jobs are released when the connection breaks',
     inFile(
       dispatcher,
       'else desk.listener.handed(id);',
@@ -139,15 +139,15 @@ export const jobMutants: readonly Mutant[] = [
     ),
   ),
   mutant(
-    'jobs that are on their way to somebody are promised to the next one as well',
+    'jobs of an in-flight claim are also assigned to the next claim',
     inFile(dispatcher, 'if (this.#promised.size > 0 || this.#callOff', 'if (this.#callOff'),
   ),
   mutant(
-    'whoever asks again goes to the end of the line',
+    'a retried claim loses its position in the wait queue',
     inFile(dispatcher, 'order: known?.order ?? this.#order', 'order: this.#order'),
   ),
   mutant(
-    'a leader hands out jobs before it knows what others have handed out',
+    'a new leader dispatches jobs before applying earlier claims',
     inFile(
       dispatcher,
       'return this.#term === view.term || view.positionAt(appliedIndex as LogIndex).term === view.term;',
@@ -155,7 +155,7 @@ export const jobMutants: readonly Mutant[] = [
     ),
   ),
   jobMutant(
-    'a paused queue hands out jobs',
+    'a paused queue dispatches jobs',
     inFile(
       configuring,
       '  if (settings.isPaused) return { count: 0, opensAtMs: undefined };\n',
@@ -163,19 +163,19 @@ export const jobMutants: readonly Mutant[] = [
     ),
   ),
   jobMutant(
-    'a rate begins anew with each job',
+    'the rate limit window restarts with each job',
     inFile(configuring, '{ sinceMs, count: count + 1 }', '{ sinceMs: nowMs, count: 1 }'),
   ),
   jobMutant(
-    'a group that is served keeps its turn',
+    'job groups are not served round-robin',
     inFile('machines/jobs/fair-queue.ts', 'served ?? own.line.first?.[0]', 'own.line.first?.[0]'),
   ),
   jobMutant(
-    'a job begins when the first of those before it is done',
+    'a job starts as soon as one of its parents completes',
     inFile(life, 'if (open.length === 0) move(', 'if (open.length >= 0) move('),
   ),
   jobMutant(
-    'a job that others wait for is forgotten',
+    'a job is deleted while other jobs depend on it',
     inFile(
       life,
       'if (table.childrenOf(job.number) === undefined) remove(draft, job);',
@@ -183,7 +183,7 @@ export const jobMutants: readonly Mutant[] = [
     ),
   ),
   jobMutant(
-    'a transaction completes a job that another worker has',
+    'a transaction completes a job held by another worker',
     inFile(
       working,
       "if (job === undefined || !isHeldUnder(job, token)) throw new Aborted('jobNotHeld');",
@@ -191,7 +191,7 @@ export const jobMutants: readonly Mutant[] = [
     ),
   ),
   jobMutant(
-    'a slot of a schedule fires for each leader that sees it',
+    'a scheduled run fires again under a new leader',
     inFile(
       'machines/schedules/machine.ts',
       'if (known === undefined || throughMs <= known.throughMs) return { jobs: 0 };\n' +
@@ -200,11 +200,11 @@ export const jobMutants: readonly Mutant[] = [
     ),
   ),
   mutant(
-    'slots that nobody wants any more are made up for',
+    'missed scheduled runs fire despite the skip policy',
     inFile('host/jobs/scheduler.ts', "missed === 'skip' && nowMs", "missed !== 'skip' && nowMs"),
   ),
   mutant(
-    'a schedule whose queue is full is proposed again and again',
+    'a schedule whose queue is full is proposed in a loop',
     inFile('host/jobs/scheduler.ts', '    this.#tried.add(scheduled);\n', ''),
   ),
   sdkMutant(

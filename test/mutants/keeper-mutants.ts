@@ -8,19 +8,19 @@ const raiser = 'host/core/feature-level.ts';
 const admission = 'host/core/admission.ts';
 const upgrading = 'host/core/upgrading.ts';
 
-/** Leaders that count badly, raise too early, let in what must wait. */
+/** Mutants of the leader's lease expiry, feature level upgrades and admission control. */
 export const keeperMutants: readonly Mutant[] = [
   mutant(
-    'leases end at once when the process has stood still',
+    'leases expire immediately after an event-loop stall',
     inFile(keeper, 'if (this.#hasStoodStill()) this.#beginAnew();\n', ''),
     inFile(keeper, 'this.#hasStoodStill() || !host.checkClock()', '!host.checkClock()'),
   ),
   mutant(
-    'leases end at once when the machine has slept',
+    'leases expire immediately after a system suspend',
     inFile(keeper, 'this.#hasStoodStill() || !host.checkClock()', 'this.#hasStoodStill()'),
   ),
   mutant(
-    'what the log renews keeps the old deadline',
+    'a lease renewed through the log keeps its old deadline',
     inFile(
       keeper,
       'const deadlineMs = now + value.ttlMs;',
@@ -28,7 +28,7 @@ export const keeperMutants: readonly Mutant[] = [
     ),
   ),
   mutant(
-    'whoever keeps a lease alive is told that it lives though its end is proposed',
+    'a keep-alive succeeds after the expiry of the lease was proposed',
     inFile(
       keeper,
       'this.#ending.has(lease) ? undefined : this.#kept.get(lease)',
@@ -36,7 +36,7 @@ export const keeperMutants: readonly Mutant[] = [
     ),
   ),
   mutant(
-    'a lease whose end was not taken is forgotten',
+    'a lease is not requeued when its expiry proposal fails',
     inFile(
       keeper,
       'if (kept !== undefined && kept.queuedAtMs === undefined) this.#queue(lease, kept);',
@@ -44,11 +44,11 @@ export const keeperMutants: readonly Mutant[] = [
     ),
   ),
   mutant(
-    'the end of a lease is proposed once, and never again',
+    'a failed lease expiry is never retried',
     inFile(keeper, 'this.#sleepUntil(this.#context.host.now() + retryMs);', ''),
   ),
   mutant(
-    'deadlines of leases that are gone are kept for ever',
+    'deadlines of ended leases are never removed from the heap',
     inFile(
       keeper,
       'if (this.#deadlines.size > 2 * this.#kept.size + heapSlack) this.#sweep();',
@@ -56,7 +56,7 @@ export const keeperMutants: readonly Mutant[] = [
     ),
   ),
   mutant(
-    'a sweep takes deadlines of leases that live',
+    'rebuilding the deadline heap drops live leases',
     inFile(
       keeper,
       'if (queuedAtMs !== undefined) this.#deadlines.add',
@@ -65,7 +65,7 @@ export const keeperMutants: readonly Mutant[] = [
     inFile(keeper, 'const [lease, { queuedAtMs }] of', 'const [lease, { queuedAtMs = 0 }] of'),
   ),
   mutant(
-    'a new leader counts before it has applied an entry of its own',
+    'a new leader starts lease timers before applying an entry of its term',
     inFile(
       keeper,
       'if (host.view().positionAt(appliedIndex as LogIndex).term !== term) return;',
@@ -73,7 +73,7 @@ export const keeperMutants: readonly Mutant[] = [
     ),
   ),
   mutant(
-    'who was deposed goes on ending leases',
+    'a deposed leader keeps expiring leases',
     inFile(
       keeper,
       "if (role !== 'leader' || (this.#term !== undefined && this.#term !== term)) {",
@@ -81,7 +81,7 @@ export const keeperMutants: readonly Mutant[] = [
     ),
   ),
   mutant(
-    'the earliest deadline is not the first',
+    'the heap ignores the right child when sifting down',
     inFile(
       heap,
       'const isRight = b !== undefined && b.atMs < a.atMs;',
@@ -89,27 +89,27 @@ export const keeperMutants: readonly Mutant[] = [
     ),
   ),
   mutant(
-    'a deadline that comes first stands where it was added',
+    'the heap does not sift up',
     inFile(heap, 'parent.atMs <= deadline.atMs', 'parent.atMs <= Infinity'),
   ),
   mutant(
-    'the level is proposed again with each entry',
+    'the feature level is proposed again after every entry',
     inFile(raiser, '    this.#isProposed = true;\n', ''),
   ),
   mutant(
-    'a leader whose level was not taken proposes none any more',
+    'a failed feature level proposal is never retried',
     inFile(raiser, '        end();\n        this.#lookLater();\n', ''),
   ),
   mutant(
-    'members are looked at once, and not again when they have changed',
+    'the feature levels of members are checked only once',
     inFile(raiser, '      this.#lookLater();\n      return;', '      return;'),
   ),
   mutant(
-    'a leader that replays its log takes the cluster for a new one',
+    'a leader replaying its log treats the cluster as new',
     inFile(raiser, 'isCurrent && isUntouched', 'isUntouched'),
   ),
   mutant(
-    'who does not lead raises the level',
+    'a follower tries to raise the feature level',
     inFile(
       raiser,
       "this.#isProposed || role !== 'leader'",
@@ -117,7 +117,7 @@ export const keeperMutants: readonly Mutant[] = [
     ),
   ),
   mutant(
-    'the level is raised to all that the leader knows',
+    'the leader raises the feature level to its own maximum',
     inFile(
       raiser,
       'if (level <= applyLoop.state.level) {',
@@ -126,15 +126,15 @@ export const keeperMutants: readonly Mutant[] = [
     inFile(raiser, 'const level = this.#commonLevel();', 'let level = this.#commonLevel();'),
   ),
   mutant(
-    'a command that not all members know is let into the log',
+    'a command above the feature level is admitted',
     inFile(admission, 'levelOf(transaction) > level', 'levelOf(transaction) > level + 1'),
   ),
   mutant(
-    'what is too new takes the rest of its message along',
+    'a command above the feature level fails its entire batch',
     inFile(admission, "join(', ')}`, places };", "join(', ')}`, places: [...items.keys()] };"),
   ),
   mutant(
-    'a full room turns away what needs none',
+    'a full idempotency table rejects retries of known keys',
     inFile(
       admission,
       'earlierUse(keys, idempotency.key, idempotency.fingerprint, nowMs) === undefined',
@@ -142,7 +142,7 @@ export const keeperMutants: readonly Mutant[] = [
     ),
   ),
   mutant(
-    'whoever is refused is not told that the room is full as long as it must be',
+    'admission ignores the age of keys in a full idempotency table',
     inFile(
       admission,
       'if (!isFull(keys, nowMs)) return undefined;',
@@ -150,7 +150,7 @@ export const keeperMutants: readonly Mutant[] = [
     ),
   ),
   mutant(
-    'what is old is written to before all can read what is new',
+    'writes are admitted before legacy state is upgraded',
     inFile(
       admission,
       "if (detail !== undefined) return { reason: 'level', detail, places: [...items.keys()] };",
@@ -159,16 +159,16 @@ export const keeperMutants: readonly Mutant[] = [
     inFile(admission, 'const detail = upgradeSentence(context);', 'upgradeSentence(context);'),
   ),
   mutant(
-    'what is old is read as if it were empty',
+    'queries treat legacy state as empty',
     inFile('host/queries.ts', 'if (notYet !== undefined) {', "if (notYet === '') {"),
     inFile('host/queries.ts', 'throw new Upgrading(notYet);', 'throw new Upgrading();'),
   ),
   mutant(
-    'a leader lets time pass in an old state',
+    'a leader proposes clock ticks before legacy state is upgraded',
     inFile('host/expiry.ts', "role === 'leader' && isNew ?", "role === 'leader' || isNew ?"),
   ),
   mutant(
-    'an old log is taken for one of today because it begins with no command',
+    'a legacy log that starts with a no-op is treated as current',
     inFile(
       upgrading,
       "if (entry.kind === 'command') return isOldCommand(entry.payload);",
@@ -176,7 +176,7 @@ export const keeperMutants: readonly Mutant[] = [
     ),
   ),
   mutant(
-    'old objects that no archive holds are not looked for',
+    'unarchived legacy journal entries are not located',
     inFile(upgrading, '  places.finish();\n', ''),
   ),
   mutant(

@@ -8,46 +8,46 @@ const locks = 'machines/kv/locks.ts';
 const operations = 'machines/kv/operations.ts';
 const table = 'machines/leases/lease-table.ts';
 
-/** Keys whose past is another one, locks with two holders, leases that end early. */
+/** Mutants of key history, locks and leases. */
 export const keyMutants: readonly Mutant[] = [
   keyMutant(
-    'history is cut one change set too far',
+    'history compaction drops one change set too many',
     inFile(history, 'sets: sets.from(oldest + 1)', 'sets: sets.from(oldest + 2)'),
   ),
   keyMutant(
-    'a key that was deleted again is forgotten with its first deletion',
+    'compacting the first deletion of a key also drops its later deletion',
     inFile(state, '?.place === place', ' !== undefined'),
   ),
   keyMutant(
-    'the past of a key is walked step by step',
+    'historical lookups do not use skip pointers',
     inFile(history, 'far === undefined ? place : far.jump', 'far === undefined ? place : place'),
   ),
   keyMutant(
-    'a jump into the past goes too far',
+    'a historical lookup skips past the requested revision',
     inFile(history, 'far !== undefined && far.modRevision > revision', 'far !== undefined'),
   ),
   keyMutant(
-    'a key that one transaction changes twice had in the past what it had in between',
+    'history exposes an intermediate value from within a transaction',
     inFile(change, 'now?.modRevision === revision', 'now?.modRevision === -1'),
   ),
   keyMutant(
-    'the count of a past range forgets what was deleted since',
+    'a historical count omits keys that were deleted later',
     inFile(select, '(isRecord(before) ? 1 : 0)', '(isRecord(before) && !isDelete ? 1 : 0)'),
   ),
   keyMutant(
-    'the count of a range includes what is under the keys of the cluster itself',
+    'a range count includes reserved keys',
     inFile('machines/kv/reserved.ts', "start === '' ? firstOfPeople : start", 'start'),
   ),
   keyMutant(
-    'an inner node counts what it had before',
+    'an inner B+ tree node keeps a stale size',
     inFile('common/collections/btree-update.ts', 'size: size + made.size - child.size', 'size'),
   ),
   keyMutant(
-    'a lock goes to one whose own lease ends in the same moment',
+    'a lock passes to a waiter whose lease expires at the same time',
     inFile(locks, 'if (leaseOf(draft, waiter.lease) === undefined) continue;\n', ''),
   ),
   keyMutant(
-    'whoever gets a lock from the line has the token of its ticket',
+    'a waiter acquires the lock with its ticket instead of a new token',
     inFile(
       locks,
       'give(draft, lock, waiter, draft.nextToken());',
@@ -55,7 +55,7 @@ export const keyMutants: readonly Mutant[] = [
     ),
   ),
   keyMutant(
-    'the last in the line gets the lock',
+    'lock waiters are served in reverse order',
     inFile(
       locks,
       'of keysIn(draft.get(keysSlot), waitersOf(lock))) {\n    if',
@@ -63,11 +63,11 @@ export const keyMutants: readonly Mutant[] = [
     ),
   ),
   keyMutant(
-    'a holder that asks again for less has less',
+    'reacquiring a lock with a shorter TTL shortens its lease',
     inFile(locks, 'Math.max(known.ttlMs, wantedMs)', 'wantedMs'),
   ),
   keyMutant(
-    'a lease ends at a moment from which it was renewed',
+    'lease expiry ignores the renewal count',
     inFile(
       'machines/leases/machine.ts',
       'leaseOf(draft, lease)?.renewals === renewals',
@@ -75,11 +75,11 @@ export const keyMutants: readonly Mutant[] = [
     ),
   ),
   keyMutant(
-    'the lease of a key outlives the key',
+    'the private lease of a key outlives the key',
     inFile(operations, '    endPrivate(draft, leases);\n', ''),
   ),
   keyMutant(
-    'leases end one by one',
+    'leases that expire together are removed one at a time',
     inFile(
       table,
       '  remove(draft, ending.map(leaseKey));\n' +
@@ -90,7 +90,7 @@ export const keyMutants: readonly Mutant[] = [
     ),
   ),
   keyMutant(
-    'what hangs on a lease is not restored',
+    'the index of keys by lease is not rebuilt from a snapshot',
     inFile(
       'machines/kv/snapshot.ts',
       'attachedOf(state.keys)',

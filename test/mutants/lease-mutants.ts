@@ -3,10 +3,10 @@ import { inFile, leaseMutant, type Mutant, mutant, sleepMutant } from './mutant.
 const election = 'consensus/election/election.ts';
 const leases = 'consensus/reads/leader-lease.ts';
 
-/** Old leaders that answer alone for too long. */
+/** Mutants that let a deposed leader serve stale lease reads. */
 export const leaseMutants: readonly Mutant[] = [
   leaseMutant(
-    'a lease counts from the moment of its confirmation',
+    'the leader lease starts when a heartbeat is acknowledged instead of sent',
     inFile(
       'consensus/step.ts',
       '    confirmRounds(replica);\n',
@@ -16,7 +16,7 @@ export const leaseMutants: readonly Mutant[] = [
     ),
   ),
   leaseMutant(
-    'a restarted voter owes no older lease',
+    'a restarted voter forgets the lease of the previous leader',
     inFile(
       'consensus/create-replica.ts',
       'const isOwing = leaseOwedMs > 0;',
@@ -24,7 +24,7 @@ export const leaseMutants: readonly Mutant[] = [
     ),
   ),
   leaseMutant(
-    'a restarted voter owes the lease of its own settings',
+    'a restarted voter uses its configured lease duration instead of the persisted one',
     inFile(
       'consensus/create-replica.ts',
       'remembered.leaseOwedMs ?? (term > 0 ? leaseMs : 0)',
@@ -32,7 +32,7 @@ export const leaseMutants: readonly Mutant[] = [
     ),
   ),
   leaseMutant(
-    'a voter owes the lease of its own settings',
+    "a voter uses its own lease duration instead of the leader's",
     inFile(
       leases,
       'replica.leases.seenMs = leaseMs;',
@@ -40,19 +40,19 @@ export const leaseMutants: readonly Mutant[] = [
     ),
   ),
   leaseMutant(
-    'a candidate forgets what it owes the old leader itself',
+    'a candidate ignores the lease that it granted to the old leader',
     inFile(election, '  deferCommit(replica, turn.now, olderLeaseMs(replica, turn.now));\n', ''),
   ),
   leaseMutant(
-    'votes do not tell of the old lease',
+    'a candidate ignores the old lease reported by voters',
     inFile(election, '  if (votes) deferCommit(replica, turn.now, voter.olderLeaseMs);\n', ''),
   ),
   leaseMutant(
-    'a lease does not end while its leader knows of no other',
+    'the leader lease never expires',
     inFile(leases, 'return Math.max(0, endsAt - now);', 'return Math.max(1, endsAt - now);'),
   ),
   leaseMutant(
-    'a leader answers alone without a look at its lease',
+    'a leader serves lease reads without checking its lease',
     inFile(
       leases,
       'if (leaseRemainingMs(replica, now) <= 0) return undefined;',
@@ -61,11 +61,11 @@ export const leaseMutants: readonly Mutant[] = [
     inFile(leases, '(replica.term === read.term ? leaseRemainingMs(replica, now) : 0)', 'now && 1'),
   ),
   leaseMutant(
-    'clocks are taken to run alike',
+    'the leader lease ignores clock drift',
     inFile(leases, '(durationMs * (1 - clockDriftMax)) / (1 + clockDriftMax)', 'durationMs'),
   ),
   leaseMutant(
-    'a leader that hands over keeps its lease',
+    'a leader keeps its lease during a leadership transfer',
     inFile(
       'consensus/election/leadership-transfer.ts',
       '  leadership.isLeaseReleased = true;\n',
@@ -73,15 +73,15 @@ export const leaseMutants: readonly Mutant[] = [
     ),
   ),
   sleepMutant(
-    'a leader that slept answers by the old lease',
+    'a leader trusts its lease after a system suspend',
     inFile('consensus/step.ts', '      distrustLease(replica);\n', ''),
   ),
   sleepMutant(
-    'what a server knew before it slept has the age that its clock says',
+    'a server trusts its staleness estimate after a system suspend',
     inFile('consensus/step.ts', '      distrustHorizon(replica, turn.now);\n', ''),
   ),
   mutant(
-    'a new leader reads before it has committed an entry of its own',
+    'a new leader serves lease reads before committing an entry in its term',
     inFile(leases, 'if (replica.commit.term !== replica.term) return 0;', ''),
   ),
 ];

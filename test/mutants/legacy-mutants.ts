@@ -9,14 +9,14 @@ const apply = 'machines/runtime/legacy/old-apply-transaction.ts';
 const appends = 'machines/runtime/legacy/old-appends.ts';
 const frame = 'machines/runtime/replicated-state.ts';
 
-/** Old data that is read otherwise by one server than by another, or is lost on the way. */
+/** Mutants that misread or lose data in the legacy 0.1.0 format. */
 export const legacyMutants: readonly Mutant[] = [
   legacyMutant(
-    'no time passes in an old log',
+    'legacy entries do not advance the log clock',
     inFile(state, 'state.clock = advanced(state.clock, entry);', 'advanced(state.clock, entry);'),
   ),
   legacyMutant(
-    'an old command that came twice takes effect twice',
+    'a duplicate legacy command is applied twice',
     inFile(
       state,
       'if (earlierAnswer(state.sessions, session, sequence) !== undefined) {',
@@ -24,7 +24,7 @@ export const legacyMutants: readonly Mutant[] = [
     ),
   ),
   legacyMutant(
-    'an old client that was forgotten writes on',
+    'an expired legacy session can still write',
     inFile(
       sessions,
       "return { kind: 'sessionExpired' };\n  sessions.byId.delete",
@@ -32,19 +32,19 @@ export const legacyMutants: readonly Mutant[] = [
     ),
   ),
   legacyMutant(
-    'an old snapshot loses the answers of its sessions',
+    'loading a legacy snapshot drops session results',
     inFile(records, 'addAnswer(this.#state.sessions, this.#session, sequence, result);', ''),
   ),
   legacyMutant(
-    'an old snapshot loses its locks',
+    'loading a legacy snapshot drops locks',
     inFile(records, 'for (const item of record.items) this.#locks.push(item);', ''),
   ),
   legacyMutant(
-    'an old snapshot loses what was in its clock',
+    'loading a legacy snapshot drops the log clock',
     inFile(records, '    this.#state.clock = clock;\n', ''),
   ),
   legacyMutant(
-    'a renewed old key ends when it was to end at first',
+    'a renewed legacy key expires at its original deadline',
     inFile(
       values,
       "deadlines = deadlines.without(deadlineKey(before.expiresAtMs, 'key', key));",
@@ -52,7 +52,7 @@ export const legacyMutants: readonly Mutant[] = [
     ),
   ),
   legacyMutant(
-    'whoever has an old lock and asks again has another token',
+    'reacquiring a legacy lock changes its token',
     inFile(
       apply,
       'const token = held?.token ?? draft.entry.index;',
@@ -60,7 +60,7 @@ export const legacyMutants: readonly Mutant[] = [
     ),
   ),
   legacyMutant(
-    'what an old aborted transaction posted is counted',
+    'an aborted legacy transaction still appends to the journal',
     inFile(
       apply,
       '      if (!(error instanceof Abort)) throw error;\n',
@@ -69,11 +69,11 @@ export const legacyMutants: readonly Mutant[] = [
     ),
   ),
   legacyMutant(
-    'old numbers are given out again after the upgrade',
+    'legacy tokens are reissued after the upgrade',
     inFile(upgrade, '  let token = index;\n', '  let token = 0;\n'),
   ),
   legacyMutant(
-    'revisions begin anew with the upgrade',
+    'revisions restart from zero after the upgrade',
     inFile(
       upgrade,
       'emptyHistory({ oldest: index, place: 1 })',
@@ -81,11 +81,11 @@ export const legacyMutants: readonly Mutant[] = [
     ),
   ),
   legacyMutant(
-    'what had time left stays for ever after the upgrade',
+    'legacy keys lose their TTL in the upgrade',
     inFile(upgrade, 'return [key, { ...record, lease: token }];', 'return [key, record];'),
   ),
   legacyMutant(
-    'what had ended comes back with the upgrade',
+    'expired legacy keys reappear after the upgrade',
     inFile(
       upgrade,
       'expiresAtMs === undefined ? undefined : remaining(expiresAtMs, nowMs);\n    if (ttlMs === 0) continue;\n    const record = {\n      ...{ value, type',
@@ -93,7 +93,7 @@ export const legacyMutants: readonly Mutant[] = [
     ),
   ),
   legacyMutant(
-    'old keys that begin with byte 0 count as the own ones of the cluster',
+    'legacy keys that start with a zero byte become reserved keys',
     inFile(
       upgrade,
       'while (isReserved(free) ||',
@@ -101,19 +101,19 @@ export const legacyMutants: readonly Mutant[] = [
     ),
   ),
   legacyMutant(
-    'old idempotency keys are forgotten with the upgrade',
+    'legacy idempotency keys are lost in the upgrade',
     inFile(upgrade, 'uses.addHashed(hash, anyUse,', 'if (term < 0) uses.addHashed(hash, anyUse,'),
   ),
   legacyMutant(
-    'old batches are not found after the upgrade',
+    'a legacy batch cannot be found by ID after the upgrade',
     inFile(upgrade, 'journal.byBatchId.entries())', 'journal.byBatchId.entries().slice(1))'),
   ),
   legacyMutant(
-    'no time passes with the upgrade itself',
+    'the upgrade entry does not advance the log clock',
     inFile(frame, '    old.clock = advanced(old.clock, entry);\n', ''),
   ),
   legacyMutant(
-    'what is new takes effect in an old state',
+    'current-format commands are applied to legacy state',
     inFile(
       frame,
       '  if (state.old !== undefined) return beforeUpgrade(state, state.old, entry, command);\n',
@@ -122,11 +122,11 @@ export const legacyMutants: readonly Mutant[] = [
     ),
   ),
   legacyMutant(
-    'what is old is read behind what is of today',
+    'legacy commands are accepted after current-format commands',
     inFile(frame, 'if (state.old === undefined && !isUntouched(state)) {', 'if (!state) {'),
   ),
   legacyMutant(
-    'an old entry without effect counts among the places of objects',
+    'a legacy entry that had no effect is indexed as a journal append',
     inFile(
       appends,
       "if (kind !== 'command' || this.#withoutEffect.has(index)) return;",
@@ -134,7 +134,7 @@ export const legacyMutants: readonly Mutant[] = [
     ),
   ),
   legacyMutant(
-    'old objects are looked for in the branch that was not taken',
+    'legacy journal appends are read from the wrong transaction branch',
     inFile(
       appends,
       'const isOfFailure = this.#failureTaken.has(index);',

@@ -4,10 +4,10 @@ const election = 'consensus/election/election.ts';
 const reconfigure = 'consensus/membership/reconfigure.ts';
 const departure = 'consensus/membership/removal.ts';
 
-/** Majorities that have nobody in common. */
+/** Mutants of membership changes, such as those that allow disjoint majorities. */
 export const memberMutants: readonly Mutant[] = [
   memberMutant(
-    'a newcomer with an older program comes while a newer command is on its way',
+    'a server with an older version joins while a newer command is in flight',
     inFile(
       reconfigure,
       '!isLevelKnown(replica, config) || ',
@@ -15,7 +15,7 @@ export const memberMutants: readonly Mutant[] = [
     ),
   ),
   memberMutant(
-    'configurations are told apart by their version alone, without a term',
+    'configurations are identified by version without the term',
     inFile(election, 'id: { term: replica.term, version: id.version }', 'id'),
     inFile(reconfigure, 'config.id.term !== term || commit.term !== term', 'commit.term !== term'),
     inFile(reconfigure, 'id: { term, version:', 'id: { term: config.id.term, version:'),
@@ -27,11 +27,11 @@ export const memberMutants: readonly Mutant[] = [
     ),
   ),
   memberMutant(
-    'the next configuration does not wait until a majority has the one before',
+    'a configuration change does not wait for a majority to have the previous one',
     inFile(reconfigure, '  if (!isQuorum(config, knowing)) return false;\n', ''),
   ),
   memberMutant(
-    'the members are changed before the leader has committed an entry of its own',
+    'a leader changes membership before committing an entry in its term',
     inFile(
       reconfigure,
       'config.id.term !== term || commit.term !== term',
@@ -45,7 +45,7 @@ export const memberMutants: readonly Mutant[] = [
     ),
   ),
   memberMutant(
-    'an old fact of a newcomer names its directory',
+    'the directory ID of a joining server is taken from stale gossip',
     inFile(
       reconfigure,
       "fact?.role === 'fresh' && compareConfigIds(fact.configId, config.id) === 0;",
@@ -53,11 +53,11 @@ export const memberMutants: readonly Mutant[] = [
     ),
   ),
   memberMutant(
-    'a newcomer is taken in although its version does not know the commands in use',
+    'a server joins although it does not support the feature level',
     inFile(reconfigure, 'fact.commandLevel >= replica.commandLevel;', 'fact.commandLevel > 0;'),
   ),
   memberMutant(
-    'a server that has left comes back by an old configuration',
+    'a removed server rejoins through a stale configuration',
     inFile(
       'consensus/create-replica.ts',
       'awaitedIn: leftConfig?.id ?? noConfig',
@@ -70,11 +70,11 @@ export const memberMutants: readonly Mutant[] = [
     ),
   ),
   memberMutant(
-    'a server that is started again does not know that it has left',
+    'a restarted server forgets that it was removed',
     inFile(departure, 'what: { isDeparted: true }', 'what: {}'),
   ),
   memberMutant(
-    'a server goes as soon as it hears of a configuration without it',
+    'a server stops as soon as it sees a configuration that excludes it',
     inFile(
       departure,
       "departure === 'done' || !isDispensable(replica, config)",
@@ -82,7 +82,7 @@ export const memberMutants: readonly Mutant[] = [
     ),
   ),
   memberMutant(
-    'a server goes although it alone may hold what was committed',
+    'a removed server stops while it may have the only copy of a committed entry',
     inFile(
       departure,
       'livesIn(config, fact) && covers(config, fact.durable, last)',

@@ -1,4 +1,4 @@
-/** A bug that is planted into the source: what stands there, and what is put in its place. */
+/** A deliberate bug, defined by text replacements in the source. */
 export type Mutant = {
   readonly name: string;
   readonly edits: readonly {
@@ -7,8 +7,8 @@ export type Mutant = {
     readonly to: string;
   }[];
   /**
-   * Only such seeds are tried, of which there are few: else it would take long to meet them. Of the
-   * state machines, files for people, the client server: no seeds, but what checks these alone.
+   * Narrows the search, either to the few seeds that can expose the bug (see `seeds.ts`) or to
+   * dedicated checkers that replace the simulator (see `checkers.ts`).
    */
   readonly focus?:
     | 'leases'
@@ -37,7 +37,7 @@ export const inFile = (file: string, from: string, to: string): Edit => ({
 
 export const mutant: MakeMutant = (name, ...edits) => ({ name, edits });
 
-/** Mutants that are hunted in one way. */
+/** Returns a factory for mutants with the given focus. */
 export const aimedAt =
   (focus: NonNullable<Mutant['focus']>): MakeMutant =>
   (name, ...edits) => ({ name, edits, focus });

@@ -2,7 +2,7 @@ import test from 'ava';
 import { mutants } from './mutants.ts';
 import { runMutants, verdictOf } from './run-mutants.ts';
 
-test('every planted bug is found', async t => {
+test('every mutant is killed by a checker or a simulation seed', async t => {
   t.timeout(2_400_000);
   const results = await runMutants(result => {
     t.log(`${(result.tookMs / 1000).toFixed(1)} s  ${result.name}: ${verdictOf(result)}`);

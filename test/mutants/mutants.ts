@@ -28,10 +28,10 @@ const election = 'consensus/election/election.ts';
 const appending = 'consensus/replication/append.ts';
 const pulling = 'consensus/replication/pull-entries.ts';
 
-/** Bugs that others have had, or that we had: each must be found by a checker within seconds. */
+/** All mutants, modelled on bugs from this and other Raft implementations. Each must be killed. */
 export const mutants: readonly Mutant[] = [
   mutant(
-    'a leader overlooks newer terms, and counts the acks of those who have moved on',
+    'a leader ignores higher terms and counts acks sent in them',
     inFile(commit, 'fact.term === replica.term && fact.durable.term', 'fact.durable.term'),
     inFile(
       'consensus/gossip/envelope.ts',
@@ -45,7 +45,7 @@ export const mutants: readonly Mutant[] = [
     ),
   ),
   mutant(
-    'an ack counts by its index, whatever leader wrote the entry',
+    'an ack counts by index regardless of the term of the entry',
     inFile(commit, ' && fact.durable.term === replica.term;', ';'),
   ),
   mutant(
@@ -59,7 +59,7 @@ export const mutants: readonly Mutant[] = [
     inFile(commit, 'termAt(replica.log, index) === replica.term,\n', 'true,\n'),
   ),
   mutant(
-    'a commit position is adopted by its index alone',
+    'a commit position is adopted without checking its term',
     inFile(
       commit,
       'if (holds(log, told)) setCommit(replica, turn, told);',
@@ -67,7 +67,7 @@ export const mutants: readonly Mutant[] = [
     ),
   ),
   mutant(
-    'a commit position beyond our log commits all of it',
+    'a commit position beyond the local log commits the entire log',
     inFile(commit, 'last.term === told.term && ', ''),
   ),
   mutant(
@@ -83,7 +83,7 @@ export const mutants: readonly Mutant[] = [
     inFile(commit, 'Math.min(replica.commit.index, replica.durableIndex)', 'replica.commit.index'),
   ),
   mutant(
-    'a fact tells of volatile entries as durable',
+    'a server gossips unsynced entries as durable',
     inFile(
       'consensus/gossip/gossip.ts',
       'noPosition : positionAt(log, replica.durableIndex)',
@@ -91,7 +91,7 @@ export const mutants: readonly Mutant[] = [
     ),
   ),
   mutant(
-    'an append counts as durable at once',
+    'an append counts as durable immediately',
     inFile(
       appending,
       "  turn.effects.push({ type: 'append', entries, logGeneration: log.generation });",
@@ -99,7 +99,7 @@ export const mutants: readonly Mutant[] = [
     ),
   ),
   mutant(
-    'a completion of an older log generation is believed',
+    'a write completion from before a truncation is accepted',
     inFile(
       appending,
       'if (event.logGeneration !== replica.log.generation) return;',
@@ -112,7 +112,7 @@ export const mutants: readonly Mutant[] = [
     ),
   ),
   mutant(
-    'a truncation leaves the durable index where it was',
+    'a truncation does not lower the durable index',
     inFile(
       appending,
       '  replica.durableIndex = Math.min(replica.durableIndex, lastKept) as LogIndex;\n',
@@ -120,7 +120,7 @@ export const mutants: readonly Mutant[] = [
     ),
   ),
   mutant(
-    'a log is cut toward any source that differs',
+    'a follower truncates its log to match a less up-to-date source',
     inFile(pulling, 'if (!isNewerLog || firstNew.index', 'if (firstNew.index'),
     inFile(pulling, 'if (!isNewerLog || refused', 'if (refused'),
     inFile(
@@ -130,7 +130,7 @@ export const mutants: readonly Mutant[] = [
     ),
   ),
   mutant(
-    'a batch is taken without a look at the entry before it',
+    'a batch is appended without checking the term of the previous entry',
     inFile(
       pulling,
       'if (!holds(replica.log, batch.prev)) {',
@@ -138,7 +138,7 @@ export const mutants: readonly Mutant[] = [
     ),
   ),
   mutant(
-    'a higher term is overlooked',
+    'a higher term is ignored',
     inFile(pulling, '  observeTerm(replica, turn, last.term);\n', ''),
     inFile(
       'consensus/gossip/envelope.ts',
@@ -148,11 +148,11 @@ export const mutants: readonly Mutant[] = [
     inFile('consensus/gossip/envelope.ts', '  observeTerm(replica, turn, fact.term);\n', ''),
   ),
   mutant(
-    'a gap in the stream is appended',
+    'a batch is appended after a gap in the replication stream',
     inFile(pulling, 'if (!holds(replica.log, batch.prev)) {', 'if (batch.prev.index < 0) {'),
   ),
   mutant(
-    'a vote is not durable before it is told',
+    'a vote is sent without being persisted',
     inFile(
       election,
       "  turn.effects.push({ type: 'persistVote', term: replica.term, vote: replica.vote });\n  restartElectionTimer",
@@ -160,7 +160,7 @@ export const mutants: readonly Mutant[] = [
     ),
   ),
   mutant(
-    'a candidate does not keep its vote for itself',
+    'a candidate does not persist its own vote',
     inFile(
       election,
       "  turn.effects.push({ type: 'persistVote', term: replica.term, vote: replica.vote });\n  tell",
@@ -172,7 +172,7 @@ export const mutants: readonly Mutant[] = [
     inFile(election, 'if (replica.vote !== undefined || !isAcceptable', 'if (!isAcceptable'),
   ),
   mutant(
-    'a vote of an earlier term counts',
+    'a vote from an earlier term is counted',
     inFile(
       election,
       "replica.role === 'candidate' && voter.term === replica.term && voter.vote",
@@ -180,7 +180,7 @@ export const mutants: readonly Mutant[] = [
     ),
   ),
   mutant(
-    'a candidate is voted for although its log lacks entries',
+    'a server votes for a candidate with a less up-to-date log',
     inFile(
       'consensus/election/pre-vote.ts',
       ' &&\n  comparePositions(candidate.last, lastPosition(replica.log)) >= 0;',
@@ -204,7 +204,7 @@ export const mutants: readonly Mutant[] = [
     ),
   ),
   mutant(
-    'a new term is not durable before it is told',
+    'a new term is sent without being persisted',
     inFile(
       'consensus/election/roles.ts',
       "  turn.effects.push({ type: 'persistVote', term, vote: undefined });\n",
@@ -212,7 +212,7 @@ export const mutants: readonly Mutant[] = [
     ),
   ),
   mutant(
-    'a new leader has no entry of its own',
+    'a new leader does not append a no-op entry',
     inFile(
       election,
       "  appendOwn(replica, turn, [{ kind: 'noop', payload: new Uint8Array(0) }], 0 as WallMs);\n",
@@ -220,7 +220,7 @@ export const mutants: readonly Mutant[] = [
     ),
   ),
   mutant(
-    'followers keep a dead leader alive by telling each other of it',
+    'repeated gossip about a dead leader keeps resetting election timers',
     inFile(
       'consensus/election/rounds.ts',
       'if (compareRounds(fact.seen, replica.evidence.seen) <= 0) return;',
@@ -234,7 +234,7 @@ export const mutants: readonly Mutant[] = [
     ),
   ),
   mutant(
-    'a wiped server is taken for the one it was',
+    'a wiped server is accepted as the original member',
     inFile(
       'consensus/gossip/gossip.ts',
       'return isMember(config, { id: owner, directoryId });',
@@ -248,7 +248,7 @@ export const mutants: readonly Mutant[] = [
     inFile(commit, 'fact.directoryId !== voter.directoryId', 'fact.owner !== voter.id'),
   ),
   mutant(
-    'facts of a new boot are taken for older ones',
+    'gossip from a restarted server is treated as stale',
     inFile(
       'consensus/gossip/gossip.ts',
       '  if (fact.incarnation !== known.incarnation) return fact.incarnation > known.incarnation;\n',
@@ -256,7 +256,7 @@ export const mutants: readonly Mutant[] = [
     ),
   ),
   mutant(
-    'a read is answered without asking who leads',
+    'a ReadIndex read is served without confirming leadership',
     inFile(
       'consensus/reads/read-index.ts',
       'round <= leadership.confirmedRound;',
@@ -264,7 +264,7 @@ export const mutants: readonly Mutant[] = [
     ),
   ),
   mutant(
-    'a new leader answers reads before it knows what is committed',
+    'a new leader serves ReadIndex reads before committing an entry in its term',
     inFile(
       'consensus/reads/read-index.ts',
       '  if (commit.term !== term) return;\n',
@@ -280,11 +280,11 @@ export const mutants: readonly Mutant[] = [
     ),
   ),
   mutant(
-    'a write is told to be durable without a sync',
+    'a write is reported as durable without fsync',
     inFile('storage/log/segment.ts', 'await syncOnce(segment.file);', ''),
   ),
   mutant(
-    'the name of a new log file is not durable',
+    'the directory is not synced after creating a log segment',
     inFile(
       'storage/log/segment.ts',
       '  await fileSystem.inBackground.syncDirectory(directory);\n  return {',
@@ -305,7 +305,7 @@ export const mutants: readonly Mutant[] = [
     ),
   ),
   mutant(
-    'a record is believed without its checksum',
+    'a log record is accepted without verifying its checksum',
     inFile(
       'storage/log/record.ts',
       '  if (crc32(source.subarray(offset + 12, end)) !== crc) return undefined;\n',
@@ -313,7 +313,7 @@ export const mutants: readonly Mutant[] = [
     ),
   ),
   mutant(
-    'removed entries are told to be durable',
+    'truncated entries are reported as durable',
     inFile(
       'storage/log/write-ahead-log.ts',
       '    if (this.#isSettled && index > 0)',
@@ -321,7 +321,7 @@ export const mutants: readonly Mutant[] = [
     ),
   ),
   mutant(
-    'a truncation is not durable before what follows it',
+    'a truncation is not durable before later appends',
     inFile(
       'storage/log/segment.ts',
       '  await segment.file.truncate(offset);\n  await segment.file.datasync();\n',
@@ -338,7 +338,7 @@ export const mutants: readonly Mutant[] = [
     ),
   ),
   mutant(
-    'a snapshot is put in the place of a log that has come further',
+    'a snapshot older than the commit index is installed',
     inFile(
       'consensus/replication/install-snapshot.ts',
       "  if (position.index <= replica.commit.index || replica.role === 'leader') return;\n",
@@ -346,7 +346,7 @@ export const mutants: readonly Mutant[] = [
     ),
   ),
   mutant(
-    'a log is kept although the snapshot contradicts it',
+    'a log that conflicts with an installed snapshot is kept',
     inFile(
       'consensus/replication/install-snapshot.ts',
       'holds(log, position) && replica.durableIndex >= position.index',
@@ -354,7 +354,7 @@ export const mutants: readonly Mutant[] = [
     ),
   ),
   mutant(
-    'a log that was cut knows of entries before its base after a restart',
+    'a compacted log exposes entries before its base after a restart',
     inFile('consensus/state/log.ts', '  compactLog(log, base);\n  return log;', '  return log;'),
   ),
   ...clockMutants,

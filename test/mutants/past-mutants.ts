@@ -7,10 +7,10 @@ const operations = 'machines/kv/operations.ts';
 const watching = 'machines/kv/watch.ts';
 const table = 'machines/leases/lease-table.ts';
 
-/** A past that is kept badly, watches of it, and what hangs on leases. */
+/** Mutants of history retention, watches and keys attached to leases. */
 export const pastMutants: readonly Mutant[] = [
   keyMutant(
-    'keys that end with a lease have the revision of the write before (merged expiry)',
+    'a lease expiry reuses the revision of the previous write',
     inFile(
       change,
       '  if (hanging.length === 0) return [];\n',
@@ -22,16 +22,16 @@ export const pastMutants: readonly Mutant[] = [
     ),
   ),
   keyMutant(
-    'the past is never too large, however many bytes it has',
+    'the byte limit of the history is ignored',
     inFile(history, ' && history.bytes <= bytesMax) return undefined;', ') return undefined;'),
     inFile(history, ' || bytes > sharePerCut * bytesMax;', ';'),
   ),
   keyMutant(
-    'a past that is too large is forgotten as a whole',
+    'exceeding the history limit compacts the entire history',
     inFile(history, '    if (!isOver) break;\n', ''),
   ),
   keyMutant(
-    'what was cut off the past counts on',
+    'compacted revisions still count towards the history size',
     inFile(
       history,
       '  for (let gone = sets.first; gone <= oldest; gone += 1) bytes -= sizeOf(history, gone);\n',
@@ -39,15 +39,15 @@ export const pastMutants: readonly Mutant[] = [
     ),
   ),
   keyMutant(
-    'whatever is old is forgotten as soon as something is too old',
+    'age-based compaction also drops recent revisions',
     inFile(keys, 'draft.at.nowMs - state.limits.ageMs', 'draft.at.nowMs'),
   ),
   keyMutant(
-    'no past is ever too old',
+    'the age limit of the history is ignored',
     inFile(keys, 'if (limits.ageMs === 0 ||', 'if (limits.ageMs >= 0 ||'),
   ),
   keyMutant(
-    'a smaller limit of the past holds from the next write on',
+    'a lower history limit takes effect only at the next write',
     inFile(
       operations,
       'trimmed({ ...draft.get(keysSlot), limits })',
@@ -55,7 +55,7 @@ export const pastMutants: readonly Mutant[] = [
     ),
   ),
   keyMutant(
-    'revisions that are still to come are forgotten',
+    'compacting a future revision is accepted',
     inFile(
       operations,
       "if (revision > newestRevision(state)) throw new Aborted('futureRevision');",
@@ -63,15 +63,15 @@ export const pastMutants: readonly Mutant[] = [
     ),
   ),
   keyMutant(
-    'a watcher is told that a key is gone which one transaction has made and removed',
+    'a watch reports a key that one transaction created and deleted',
     inFile(watching, 'deletes && isRecord(change.before) : puts', 'deletes : puts'),
   ),
   keyMutant(
-    'who watches what is put is told what is deleted',
+    'a put-only watch receives deletes',
     inFile(watching, 'deletes && isRecord(change.before) : puts', 'isRecord(change.before) : puts'),
   ),
   keyMutant(
-    'who watches what is deleted is told what is put',
+    'a delete-only watch receives puts',
     inFile(
       watching,
       'deletes && isRecord(change.before) : puts',
@@ -79,7 +79,7 @@ export const pastMutants: readonly Mutant[] = [
     ),
   ),
   keyMutant(
-    'a watcher is told what a key is now, not what the change has made of it',
+    'a watch event has the latest value instead of the value at its revision',
     inFile(
       watching,
       'const version = versionAt(history, newest, revision);',
@@ -87,7 +87,7 @@ export const pastMutants: readonly Mutant[] = [
     ),
   ),
   keyMutant(
-    'a watcher is told what is there as what was there before',
+    'a watch event reports the new value as the previous value',
     inFile(
       watching,
       'isRecord(before) ? item(before)',
@@ -95,7 +95,7 @@ export const pastMutants: readonly Mutant[] = [
     ),
   ),
   keyMutant(
-    'a watcher is told what was there before though it does not want that',
+    'the state machine returns previous values to a watch that did not request them',
     inFile(
       watching,
       'withPrevious && isRecord(before)',
@@ -103,31 +103,31 @@ export const pastMutants: readonly Mutant[] = [
     ),
   ),
   keyMutant(
-    'a watch from a place that is forgotten begins with what is left',
+    'a watch from a compacted revision silently skips changes',
     inFile(watching, '    demandTold(state, place);\n', ''),
   ),
   keyMutant(
-    'the end of a range belongs to it',
+    'the end of a key range is inclusive',
     inFile('machines/kv/reserved.ts', 'key < end);', 'key <= end);'),
   ),
   keyMutant(
-    'what somebody made for one thing is shared with others',
+    'a private lease can be shared',
     inFile(table, "  draft.demand(!known.isPrivate, 'leaseIsPrivate');\n", ''),
   ),
   keyMutant(
-    'a lease that others share ends with the first key that is deleted',
+    'a shared lease ends when one of its keys is deleted',
     inFile(table, 'granted.get(key)?.isPrivate) keys.push', 'granted.has(key)) keys.push'),
   ),
   keyMutant(
-    'a lease that is named twice ends twice',
+    'a lease listed twice is revoked twice',
     inFile(table, '[...new Set(leases)]', '[...leases]'),
   ),
   keyMutant(
-    'a renewal by the log leaves no trace by which a stale end is told',
+    'a renewal does not increment the renewal count',
     inFile(table, 'renewals: known.renewals + 1', 'renewals: known.renewals'),
   ),
   keyMutant(
-    'a key that has moved to another lease still hangs on the first',
+    'a key moved to another lease stays attached to the old one',
     inFile(
       'machines/kv/lease-index.ts',
       'before === 0 ? attached : attached.without(',
@@ -135,7 +135,7 @@ export const pastMutants: readonly Mutant[] = [
     ),
   ),
   keyMutant(
-    'a watch skips what it has no room to look at',
+    'a watch skips the changes beyond its scan limit',
     inFile(
       watching,
       'return { changes: told, through };',

@@ -3,11 +3,11 @@ import { join } from 'node:path';
 import ts from 'typescript';
 import type { Mutant } from './mutant.ts';
 
-/** All of the program and its checks; a list would lack whatever is written next. */
+/** Copy these directories entirely, because a list of files would go out of date. */
 const folders = ['src', 'test'];
 const isNeeded = (path: string): boolean => !/\.(map|d\.ts)$|^dist\/test\/e2e/.test(path);
 
-/** A copy of the compiled program in which one bug after the other is planted. */
+/** A copy of the compiled project to which mutants are applied one at a time. */
 export class Workbench {
   readonly folder: string;
   #planted: readonly string[] = [];
@@ -21,7 +21,7 @@ export class Workbench {
     }
   }
 
-  /** Takes the bug before out again. */
+  /** Reverts the previous mutant and applies this one. */
   plant(mutant: Mutant): void {
     for (const file of this.#planted) cpSync(join('dist', file), join(this.folder, file));
     const sources = [...edited(mutant)].map(
@@ -38,13 +38,13 @@ export class Workbench {
   }
 }
 
-/** The sources with the bug in them, by their files. Throws unless each edit has one place. */
+/** Returns the mutated sources by path. Throws unless each edit matches exactly once. */
 export function edited({ name, edits }: Mutant): ReadonlyMap<string, string> {
   const sources = new Map<string, string>();
   for (const { file, from, to } of edits) {
     const source = sources.get(file) ?? readFileSync(file, 'utf8');
     const places = source.split(from).length - 1;
-    if (places !== 1) throw new Error(`"${name}": ${places} places in ${file} to edit`);
+    if (places !== 1) throw new Error(`mutant "${name}" matches ${file} ${places} times, expected once`);
     sources.set(
       file,
       source.replace(from, () => to),

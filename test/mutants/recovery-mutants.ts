@@ -7,10 +7,10 @@ const damageMutant = aimedAt('damage');
 
 const copyMutant = aimedAt('copies');
 
-/** Servers that have lost a part of their logs, and do as if they had not. */
+/** Mutants of recovery from log loss and of data directory rollback detection. */
 export const recoveryMutants: readonly Mutant[] = [
   damageMutant(
-    'a server that has lost a part of its log votes',
+    'a server votes after losing part of its log',
     inFile(
       'consensus/state/replica.ts',
       '!replica.recovery.isRecovering && isVoter(replica)',
@@ -23,7 +23,7 @@ export const recoveryMutants: readonly Mutant[] = [
     ),
   ),
   damageMutant(
-    'a log that lost a part is whole again as soon as a leader has answered',
+    'log recovery ends as soon as a leader responds',
     inFile(
       recovery,
       'if (!isHeld || replica.durableIndex < target.index) return;',
@@ -31,7 +31,7 @@ export const recoveryMutants: readonly Mutant[] = [
     ),
   ),
   damageMutant(
-    'a server that has lost a part of its log forgets that at its next start',
+    'a restarted server forgets that it lost part of its log',
     inFile(
       'consensus/create-replica.ts',
       'isRecovering: isRecovering || !isWhole',
@@ -39,20 +39,20 @@ export const recoveryMutants: readonly Mutant[] = [
     ),
   ),
   damageMutant(
-    'a commit position of an older term says what was confirmed',
+    'log recovery targets a commit position from an older term',
     inFile(recovery, 'fact.commit.term === fact.term', 'fact.commit.index >= 0'),
   ),
   damageMutant(
-    'what a server holds is confirmed by anybody',
+    'log recovery accepts its target from a non-leader',
     inFile(recovery, "fact?.role !== 'leader' || fact.term !== replica.term", 'fact === undefined'),
   ),
   damageMutant(
-    'what a leader passes on of others confirms what it has committed itself',
+    "log recovery targets a relayed position instead of the leader's commit position",
     inFile(recovery, '  { probeMs }: HeartbeatReply,', '  { probeMs, upTo }: HeartbeatReply,'),
     inFile(recovery, 'replica.recovery.target = fact.commit;', 'replica.recovery.target = upTo;'),
   ),
   copyMutant(
-    'a directory that was put back from an older copy goes on',
+    'a server keeps running on a rolled-back data directory',
     inFile(
       outdated,
       'isNewer(fact, { incarnation, sequence }) ||',
@@ -60,7 +60,7 @@ export const recoveryMutants: readonly Mutant[] = [
     ),
   ),
   copyMutant(
-    'a directory that was put back from an older copy stops only once',
+    'a detected rollback is forgotten on restart',
     inFile(
       outdated,
       "  turn.effects.push({ type: 'remember', what: { isOutdated: true } });\n",
@@ -68,15 +68,15 @@ export const recoveryMutants: readonly Mutant[] = [
     ),
   ),
   copyMutant(
-    'boots that have come as far make an older copy the newest',
+    'a rollback goes undetected once the restart count catches up',
     inFile(outdated, 'return fact.term > term || (', 'return false && ('),
   ),
   copyMutant(
-    'a server passes over what others know of it',
+    'a server ignores gossip that proves it was rolled back',
     inFile('consensus/gossip/envelope.ts', '  if (isBeyondUs(replica, fact)) {', '  if (!fact) {'),
   ),
   copyMutant(
-    'a log that reaches as far is whole, whatever it ends in',
+    'log loss detection compares indexes but not terms',
     inFile(
       recovery,
       'comparePositions(durable, lastPosition(log)) <= 0',
@@ -84,7 +84,7 @@ export const recoveryMutants: readonly Mutant[] = [
     ),
   ),
   copyMutant(
-    'boots of others are forgotten at a restart',
+    'the incarnations of peers are forgotten on restart',
     inFile(
       'consensus/create-replica.ts',
       'persistent.remembered.knownBoots.map(boot => [boot.id, boot])',
@@ -92,7 +92,7 @@ export const recoveryMutants: readonly Mutant[] = [
     ),
   ),
   copyMutant(
-    'what an older copy says of itself is believed',
+    'gossip from a rolled-back server is accepted',
     inFile(
       'consensus/gossip/envelope.ts',
       '!isHeard || isOfForgottenBoot(replica, fact)',
@@ -100,7 +100,7 @@ export const recoveryMutants: readonly Mutant[] = [
     ),
   ),
   copyMutant(
-    'boots that count alike are taken for one',
+    'different incarnations with the same restart count are treated as equal',
     inFile(
       'consensus/state/incarnation.ts',
       'one !== other && bootOf(one)',
@@ -108,7 +108,7 @@ export const recoveryMutants: readonly Mutant[] = [
     ),
   ),
   copyMutant(
-    'nobody is told of the boot that was known of it before a restart',
+    'a restarted server does not send peers their last known incarnation',
     inFile(
       'consensus/gossip/gossip.ts',
       '  if (!replica.facts.has(peer.id)) news.push(...rememberedFact(replica, peer.id));\n',
@@ -116,7 +116,7 @@ export const recoveryMutants: readonly Mutant[] = [
     ),
   ),
   copyMutant(
-    'a copy with the higher number of two that count alike has shown itself',
+    'a rolled-back peer with an equal restart count but a higher incarnation is trusted',
     inFile(
       'consensus/gossip/envelope.ts',
       '!isNewer(known, own.fact) && !isOfForgottenBoot(replica, own.fact)',

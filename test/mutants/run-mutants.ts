@@ -12,29 +12,29 @@ export type Found = {
   readonly seed?: number;
 };
 
-/** What a hunt says in the end. */
+/** The result of running the checks against one mutant. */
 export type HuntResult = {
   readonly found: Found | undefined;
-  /** How the program with the bug in it breaks by itself, without anybody's having looked. */
+  /** The error, if the mutated build crashed in a way that does not count as a kill. */
   readonly broken: string | undefined;
 };
 
 export type MutantResult = HuntResult & { readonly name: string; readonly tookMs: number };
 
-/** Of a finding as it is told; what random runs have found may be very long. */
+/** Failure messages are truncated to this length, because randomized checks produce long ones. */
 const whatMaxLength = 300;
 
-/** Who has found a bug, or why nobody has. */
+/** Describes which check killed a mutant, or why it survived. */
 export function verdictOf({ found, broken }: HuntResult): string {
   if (found !== undefined) return `${found.checker}: ${found.what.slice(0, whatMaxLength)}`;
-  return broken === undefined ? 'NOT FOUND' : `NOT FOUND, it only breaks: ${broken}`;
+  return broken === undefined ? 'SURVIVED' : `SURVIVED (crashed without failing a check): ${broken}`;
 }
 
 const run = promisify(execFile);
 const parallel = 2;
 const seedsThatPass = 2000;
 
-/** Hunts these mutants, each in a process of its own. */
+/** Tests each mutant in a separate process. */
 export async function runMutants(
   onResult: (result: MutantResult) => void,
   wanted: readonly Mutant[],
@@ -76,8 +76,8 @@ async function huntOne(
 }
 
 /**
- * A seed that fails without the bug, too, has not found it. Of the first ones it is known that they
- * pass: `test/simulation/seeds.extended.test.ts` runs them all.
+ * Returns whether the seed also fails without the mutant, which voids the kill. The first seeds are
+ * not rerun, because `test/simulation/seeds.extended.test.ts` verifies that they pass.
  */
 const isOurFault = async (found: Found | undefined): Promise<boolean> =>
   (found?.seed ?? 0) > seedsThatPass && (await runSeed(found?.seed ?? 0)).type === 'failed';

@@ -2,7 +2,10 @@ import { mutants } from './mutants.ts';
 import { runMutants, verdictOf } from './run-mutants.ts';
 import { keepWitness } from './witnesses.ts';
 
-/* `npm run mutants [-- TEXT]`: plants the bugs with that text, prints who has found them, and keeps that. */
+/*
+ * `npm run mutants [-- TEXT]` tests the mutants whose name contains TEXT. It prints the check that
+ * killed each one and saves it in witnesses.json.
+ */
 
 const planted = mutants.map(({ name }) => name);
 const results = await runMutants(
@@ -15,5 +18,5 @@ const results = await runMutants(
   mutants.filter(({ name }) => name.includes(process.argv[2] ?? '')),
 );
 const missed = results.filter(({ found }) => found === undefined);
-process.stdout.write(`${results.length - missed.length} of ${results.length} found\n`);
+process.stdout.write(`${results.length - missed.length} of ${results.length} mutants killed\n`);
 if (missed.length > 0) process.exitCode = 1;

@@ -5,15 +5,17 @@ const records = 'machines/runtime/snapshot-records.ts';
 const keeper = 'host/leases/lease-manager.ts';
 const locks = 'machines/kv/locks.ts';
 
-/** Bugs of the seam between the log and its machines, and of what only the leader counts. */
+/**
+ * Mutants of how log entries are applied to the state machines, and of the leader's lease timers.
+ */
 export const seamMutants: readonly Mutant[] = [
   mutant(
-    'a lease whose end is only proposed is told to be over',
+    'a lease is reported as expired before its expiry is applied',
     inFile('host/queries.ts', '(await this.#hasApplied(endsAt))', 'endsAt > 0'),
     inFile('host/queries.ts', 'if (!isPassed || !this.', 'if (!isPassed && !this.'),
   ),
   mutant(
-    'a snapshot forgets a machine',
+    'a snapshot omits a state machine',
     inFile(
       records,
       'if (since > state.level) continue;',
@@ -21,7 +23,7 @@ export const seamMutants: readonly Mutant[] = [
     ),
   ),
   mutant(
-    'a snapshot forgets the last token that was given out',
+    'a snapshot omits the last issued token',
     inFile(
       records,
       '...{ appliedIndex, level, clock, token, sessions },',
@@ -29,7 +31,7 @@ export const seamMutants: readonly Mutant[] = [
     ),
   ),
   mutant(
-    'an aborted transaction leaves a trace',
+    'the changes of an aborted transaction are kept',
     inFile(
       frame,
       "if (result.type === 'aborted') return result;\n  keep(state, draft);",
@@ -37,7 +39,7 @@ export const seamMutants: readonly Mutant[] = [
     ),
   ),
   mutant(
-    'the level is raised when most members understand it',
+    'the feature level is raised although one member does not support it',
     inFile(
       'host/core/feature-level.ts',
       'view.membersBelow(level, cluster).length > 0',
@@ -45,7 +47,7 @@ export const seamMutants: readonly Mutant[] = [
     ),
   ),
   machineMutant(
-    'an entry that is not understood is skipped',
+    'an entry that cannot be decoded is skipped',
     inFile(
       frame,
       'const command = commandOf(entry, state.limits);\n',
@@ -62,7 +64,7 @@ export const seamMutants: readonly Mutant[] = [
     ),
   ),
   mutant(
-    'what one request does to the keys has the revision of the one before it',
+    'two requests in one entry share a revision',
     inFile(
       'machines/kv/change.ts',
       'return { revision: newestRevision(before) + 1, firstPlace,',
@@ -70,7 +72,7 @@ export const seamMutants: readonly Mutant[] = [
     ),
   ),
   mutant(
-    'whoever led once keeps leases alive',
+    'keep-alives are served without confirming leadership',
     inFile(
       'host/queries.ts',
       "if (name !== 'leases.keepAlive' || isOfLeader) return demand;",
@@ -78,7 +80,7 @@ export const seamMutants: readonly Mutant[] = [
     ),
   ),
   mutant(
-    'a new leader gives leases half of their time',
+    'a new leader halves lease TTLs',
     inFile(
       keeper,
       'const deadlineMs = now + value.ttlMs;',
@@ -86,11 +88,11 @@ export const seamMutants: readonly Mutant[] = [
     ),
   ),
   mutant(
-    'a lease is kept alive and its deadline stays',
+    'a keep-alive does not extend the deadline',
     inFile(keeper, 'kept.deadlineMs = Math.max(kept.deadlineMs, fromMs + ttlMs);\n', ''),
   ),
   keyMutant(
-    'a lease that the log has renewed ends all the same',
+    'a stale expiry ends a lease that was renewed through the log',
     inFile(
       'machines/leases/machine.ts',
       'leaseOf(draft, lease)?.renewals === renewals,',
@@ -98,7 +100,7 @@ export const seamMutants: readonly Mutant[] = [
     ),
   ),
   mutant(
-    'history is cut a revision too far',
+    'keys.compact drops one revision too many',
     inFile(
       'machines/kv/operations.ts',
       'draft.set(keysSlot, compacted(state, revision));',
@@ -106,7 +108,7 @@ export const seamMutants: readonly Mutant[] = [
     ),
   ),
   mutant(
-    'a count leaves out the first key',
+    'a range count is one too low',
     inFile(
       'machines/kv/select.ts',
       'const count = keys.count(range.start, range.end);',
@@ -114,7 +116,7 @@ export const seamMutants: readonly Mutant[] = [
     ),
   ),
   mutant(
-    'a request that fails takes those behind it in the entry along',
+    'an aborted request also aborts later requests in its entry',
     inFile(
       frame,
       'const result = use?.result ?? transactUnderKey(state, draft, item);',
@@ -124,7 +126,7 @@ export const seamMutants: readonly Mutant[] = [
     ),
   ),
   mutant(
-    'two requests of an entry get the answer of the first',
+    'all results of an entry carry the sequence number of its first request',
     inFile(
       frame,
       'return { session: id, sequence: item.sequence, result, hadEffect };',
@@ -132,7 +134,7 @@ export const seamMutants: readonly Mutant[] = [
     ),
   ),
   mutant(
-    'two grants of one entry have the same token',
+    'two grants in one entry get the same token',
     inFile(
       frame,
       'state.token = token;',
@@ -140,7 +142,7 @@ export const seamMutants: readonly Mutant[] = [
     ),
   ),
   mutant(
-    'the same idempotency key writes once for each client server',
+    'an idempotency key does not deduplicate writes across gateways',
     inFile(
       frame,
       'const use = earlierUse(keys, idempotency.key, idempotency.fingerprint, nowMs);',
@@ -148,7 +150,7 @@ export const seamMutants: readonly Mutant[] = [
     ),
   ),
   mutant(
-    'an idempotency key answers to any request',
+    'an idempotency key can be reused for a different request',
     inFile(
       frame,
       "if (!use.isSame) return { result: { type: 'keyReused' }, answerBytes: 0 };\n",
@@ -156,7 +158,7 @@ export const seamMutants: readonly Mutant[] = [
     ),
   ),
   keyMutant(
-    'the last of the line gets the lock',
+    'a released lock passes to the last waiter',
     inFile(
       locks,
       'for (const [key, waiter] of keysIn(draft.get(keysSlot), waitersOf(lock))) {\n    if (leaseOf',
@@ -164,7 +166,7 @@ export const seamMutants: readonly Mutant[] = [
     ),
   ),
   mutant(
-    'what hung on a lease outlives it',
+    'keys outlive their lease',
     inFile(
       'machines/kv/machine.ts',
       'const gone = eraseOfLease(draft, lease);',
@@ -172,7 +174,7 @@ export const seamMutants: readonly Mutant[] = [
     ),
   ),
   leaseMutant(
-    'a leader goes on counting from an older term',
+    'a re-elected leader keeps lease timers from its earlier term',
     inFile(
       keeper,
       "role !== 'leader' || (this.#term !== undefined && this.#term !== term)",

@@ -14,10 +14,10 @@ const aimed: Readonly<Record<string, (seed: number) => boolean>> = {
   fleet: seed => optionsFor(seed).workload.hasServices,
 };
 
-/** Whether a bug that is hunted in this way may be met in a seed. */
+/** Returns whether a seed can expose mutants with this focus. */
 export const isAimed = (focus: string, seed: number): boolean => aimed[focus]?.(seed) ?? true;
 
-/** What a seed has found; undefined when it passes. */
+/** Runs a seed and returns its violation, or undefined if it passes. */
 export async function violationIn(seed: number): Promise<string | undefined> {
   const outcome = await runSeed(seed);
   return outcome.type === 'passed' ? undefined : outcome.violation;

@@ -1,8 +1,8 @@
 import { aimedAt, inFile, type Mutant } from './mutant.ts';
 
-/** Of the machine: no seeds, but its model. */
+/** These mutants are checked against the services reference model instead of the simulator. */
 const serviceMutant = aimedAt('services');
-/** Of what really runs: seeds with agents. */
+/** These mutants are checked with simulation seeds that run agents. */
 const fleetMutant = aimedAt('fleet');
 
 const tending = 'machines/services/node-operations.ts';
@@ -17,14 +17,14 @@ const balance = 'machines/services/rebalance.ts';
 const lease = 'host/services/node-lease.ts';
 const agent = 'orchestrator/agent/agent.ts';
 
-/** Bugs of who runs what, where; and of who ends it. */
+/** Mutants of service placement, updates and fencing. */
 export const serviceMutants: readonly Mutant[] = [
   serviceMutant(
-    'what an agent tells of an older start counts',
+    'an agent report with a stale epoch is accepted',
     inFile(tending, 'known?.epoch === told.epoch && ', 'known !== undefined && '),
   ),
   serviceMutant(
-    'a successor takes over when it runs, and not when it is well',
+    'a replacement takes over before it is healthy',
     inFile(
       tending,
       "fleet.set({ ...known, state: 'running' });",
@@ -32,7 +32,7 @@ export const serviceMutants: readonly Mutant[] = [
     ),
   ),
   serviceMutant(
-    'a successor that fails takes the one with it that served',
+    'a failed replacement also removes the serving instance',
     inFile(
       life,
       'fleet.set({ ...before, failures, dueAtMs, message: messageOf(why) });',
@@ -40,27 +40,27 @@ export const serviceMutants: readonly Mutant[] = [
     ),
   ),
   serviceMutant(
-    'a database that is restarted goes where its volume is not',
+    'a restarted database moves away from its volume',
     inFile(settle, 'prefers: one.node, after: one', 'after: one'),
   ),
   serviceMutant(
-    'nothing leaves a node that drains while another replica fails',
+    'a failing replica blocks a node drain',
     inFile(settle, 'version === this.#version ? 0 : this.#unwell', 'this.#unwell'),
   ),
   fleetMutant(
-    'a service that comes into another unit begins before the old one has ended',
+    'a service moved to another unit starts before its old instance stops',
     inFile(fleet, 'one.services.some(service => unit.services.includes(service))', 'false'),
   ),
   serviceMutant(
-    'a service moves back as soon as the loads have changed sides',
+    'rebalancing moves a service back without the extended cooldown',
     inFile(balance, 'const quietsBeforeReturn = 10;', 'const quietsBeforeReturn = 1;'),
   ),
   serviceMutant(
-    'a moment of uneven load moves a service',
+    'a brief load imbalance moves a service',
     inFile(balance, 'nowMs - (unevenSinceMs ?? nowMs) < afterMs', 'afterMs < 0'),
   ),
   serviceMutant(
-    'the whole load of a node moves with the only service that makes it',
+    'rebalancing moves a service although that only reverses the imbalance',
     inFile(balance, '2 * share - gapOf(high, low)', '0 * share'),
   ),
   serviceMutant(
@@ -68,15 +68,15 @@ export const serviceMutants: readonly Mutant[] = [
     inFile(publishing, 'if (taken.has(port)) throw', 'if (port === 0) throw'),
   ),
   serviceMutant(
-    'an instance that people connect to ends before others are known to serve them',
+    'an instance with published ports stops before proxies switch over',
     inFile(unit, 'Math.max(drainMs, switchMs)', 'drainMs'),
   ),
   serviceMutant(
-    'what is on its way out counts as load of its node',
+    'stopping instances count towards the load of a node',
     inFile(placement, '  if (isLeaving(instance)) return;\n', ''),
   ),
   serviceMutant(
-    'the memory of what is on its way out is given to others',
+    'the memory of a stopping instance is reassigned too early',
     inFile(
       fleet,
       '!mayRun(instance)) return;',
@@ -84,7 +84,7 @@ export const serviceMutants: readonly Mutant[] = [
     ),
   ),
   serviceMutant(
-    'a database that its server has given up for a moment begins without its data',
+    'a briefly fenced database restarts on a node without its data',
     inFile(
       life,
       "if (isBack || isLost || wanted.unit.order === 'startFirst') {",
@@ -92,11 +92,11 @@ export const serviceMutants: readonly Mutant[] = [
     ),
   ),
   serviceMutant(
-    'a version that was called back takes the place of the one that serves',
+    'a rolled-back version replaces the serving instance',
     inFile(settle, 'isOnlyTried && one.version !== version', 'isOnlyTried && version === 0'),
   ),
   serviceMutant(
-    'one that has no room keeps the others from their update',
+    'an instance that cannot be placed blocks the rolling update',
     inFile(settle, "return fleet.instance(one.id)?.state !== 'pending';", 'return true;'),
   ),
   serviceMutant(
@@ -104,15 +104,15 @@ export const serviceMutants: readonly Mutant[] = [
     inFile(settle, 'if (isBusy || isWaiting) return false;', 'if (isWaiting) return false;'),
   ),
   serviceMutant(
-    'a node that drains keeps what it has',
+    'a draining node keeps its instances',
     inFile(settle, 'return isDraining ? ', 'return isDraining && one.node === undefined ? '),
   ),
   serviceMutant(
-    'a fact of an older boot keeps a node alive',
+    'gossip from an older incarnation renews a node lease',
     inFile(tending, 'incarnation > known.incarnation || known.isLost', 'true'),
   ),
   serviceMutant(
-    'an instance that was not well in time has its place taken before it has ended',
+    'an instance that missed its start deadline is replaced before it stops',
     inFile(
       life,
       "      fleet.set({ ...one, state: 'overdue', dueAtMs: 0 });",
@@ -120,23 +120,23 @@ export const serviceMutants: readonly Mutant[] = [
     ),
   ),
   serviceMutant(
-    'the agent that has come takes the word of the one that goes for its own',
+    'a leave request from the previous agent is applied to the new agent',
     inFile(tending, 'node?.agentEpoch === epoch;', 'node !== undefined;'),
   ),
   serviceMutant(
-    'what had to end first is forgotten, and with it why another one comes',
+    'a stop-first replacement does not record the node it came from',
     inFile(settle, 'comesFrom: one.node, ', ''),
   ),
   serviceMutant(
-    'what no server can run is waited for',
+    'a deployment is accepted although no server has its driver',
     inFile(deploying, 'if (!isSettled || ', 'if (isSettled || '),
   ),
   fleetMutant(
-    'an agent believes a lease from before its machine was started again',
+    'an agent trusts a lease from before a reboot',
     inFile(agent, 'memory?.boot === boot;', 'memory !== undefined;'),
   ),
   fleetMutant(
-    'a node counts its lease from when it hears of it',
+    'a node counts its lease from when it learns of the renewal',
     inFile(
       lease,
       'return isTrusted ? sample.atMs : undefined;',
@@ -144,20 +144,20 @@ export const serviceMutants: readonly Mutant[] = [
     ),
   ),
   fleetMutant(
-    'services are given to others before their node has ended them',
+    'services are reassigned before their node has fenced them',
     inFile('machines/services/state.ts', 'graceMs: 8000,', 'graceMs: 2500,'),
   ),
   serviceMutant(
-    'a shorter time of grace counts for nodes that have not heard of it',
+    'a shortened grace period applies before nodes learn of it',
     inFile(tending, 'silentMs >= graceMs && nowMs >= settlesAtMs', 'silentMs >= graceMs'),
     inFile(tending, 'const { graceMs, settlesAtMs }', 'const { graceMs }'),
   ),
   serviceMutant(
-    'what its node has given up counts as failed',
+    'an instance fenced by its node counts as failed',
     inFile(tending, "told.is === 'ended')", "told.is === 'ended' || told.is === 'givenUp')"),
   ),
   fleetMutant(
-    'an agent ends nothing when its lease is over',
+    'an agent does not stop instances when its lease expires',
     inFile(
       agent,
       "if (!task.mayOverlap) task.giveUp('kill');",
@@ -165,11 +165,11 @@ export const serviceMutants: readonly Mutant[] = [
     ),
   ),
   fleetMutant(
-    'a new agent starts again what the one before has ended',
+    'a new agent restarts instances that the previous agent stopped',
     inFile(agent, ' && epoch > this.#floorEpoch', ''),
   ),
   fleetMutant(
-    'an agent counts its lease from the answer, however long that was on its way',
+    'an agent counts its lease from the response instead of the request',
     inFile(agent, 'askedAtMs + told.leaseMs', 'this.#options.now() + 2 * told.leaseMs'),
     inFile(agent, '    const askedAtMs = this.#options.now();\n', ''),
   ),

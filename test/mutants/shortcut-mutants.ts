@@ -7,10 +7,10 @@ const frame = 'machines/runtime/replicated-state.ts';
 const segment = 'storage/log/segment.ts';
 const wireFact = 'transport/wire/fact.ts';
 
-/** Bugs in what is there for speed alone: shared messages and entries, caches, skipped work. */
+/** Mutants of performance optimizations: batching, caching and fast paths. */
 export const shortcutMutants: readonly Mutant[] = [
   gatewayMutant(
-    'a put is acknowledged by the answer to another message',
+    'an ack is matched to the wrong put',
     inFile(
       'client/write/command-pipeline.ts',
       '#outstanding.get(ack.sequence)',
@@ -18,7 +18,7 @@ export const shortcutMutants: readonly Mutant[] = [
     ),
   ),
   gatewayMutant(
-    'each new put gives a silent leader more time',
+    'each new put resets the timeout for an unresponsive leader',
     inFile(
       'client/write/stall-detector.ts',
       'this.#standstill?.refresh();',
@@ -26,15 +26,15 @@ export const shortcutMutants: readonly Mutant[] = [
     ),
   ),
   gatewayMutant(
-    'the refusal of one message rejects all that are under way',
+    'one rejected batch fails all batches in flight',
     inFile('client/write/in-flight.ts', 'flight?.requestId === requestId', 'flight !== undefined'),
   ),
   machineMutant(
-    'a shared entry that comes again is applied again, but for its first request',
+    'only the first request of a retried batch is deduplicated',
     inFile(frame, 'if (earlier !== undefined)', 'if (earlier !== undefined && place === 0)'),
   ),
   machineMutant(
-    'a shared entry is applied in part, and acknowledged whole',
+    'a batch is partially applied but fully acknowledged',
     inFile(
       frame,
       '  keep(state, draft);\n  if (idempotency',
@@ -42,11 +42,11 @@ export const shortcutMutants: readonly Mutant[] = [
     ),
   ),
   machineMutant(
-    'answers that a client may still need are lost when their map is renewed',
+    'cached session results are lost when their map is copied',
     inFile('common/collections/copy-map.ts', 'new Map(map)', 'new Map()'),
   ),
   mutant(
-    'the bytes of a fact are kept by its owner, and go stale',
+    'encoded gossip facts are cached per server and become stale',
     inFile(wireFact, 'new WeakMap<Fact, Buffer>()', 'new Map()'),
     inFile(wireFact, 'written.get(fact)', 'written.get(fact.owner)'),
     inFile(
@@ -56,19 +56,19 @@ export const shortcutMutants: readonly Mutant[] = [
     ),
   ),
   mutant(
-    'a read is answered although its lease has ended meanwhile',
+    'a read is served although the leader lease expired during it',
     inFile('host/core/read-barrier.ts', 'if (leftMs <= 0) {', 'if (false) {'),
   ),
   mutant(
-    'what is to be written through is only written',
+    'a write-through append is not synced',
     inFile(segment, 'file.writeThrough(', 'file.write('),
   ),
   mutant(
-    'entries are written through behind a mark that is not on the disk',
+    'write-through is used although earlier writes are not synced',
     inFile(segment, 'segment.isSynced && isFilled', 'isFilled'),
   ),
   mutant(
-    'what found no room when it was written through counts as durable',
+    'a write-through append that fails on a full disk counts as durable',
     inFile(
       segment,
       'if (isOutOfRoom(error)) return false;',
@@ -76,7 +76,7 @@ export const shortcutMutants: readonly Mutant[] = [
     ),
   ),
   mutant(
-    'entries that were read at a start are overwritten by the next file',
+    'entries loaded at startup are overwritten when the next segment is read',
     inFile('storage/log/read-log-files.ts', '    this.tail.copyFrom(firstIndex);\n', ''),
   ),
 ];

@@ -4,10 +4,10 @@ const election = 'consensus/election/election.ts';
 const support = 'consensus/election/pre-vote.ts';
 const fruitless = 'consensus/election/stalled-leader.ts';
 
-/** Leaders that are taken for dead, or for living, when they are not. */
+/** Mutants of leader failure detection, pre-vote and sync source selection. */
 export const silenceMutants: readonly Mutant[] = [
   mutant(
-    'a leader whose machine refuses connections is dead at once',
+    'a leader is considered dead immediately after a refused connection',
     inFile(
       'consensus/election/rounds.ts',
       '? deadAfterRounds * replica.timings.heartbeatIntervalMs',
@@ -15,11 +15,11 @@ export const silenceMutants: readonly Mutant[] = [
     ),
   ),
   mutant(
-    'whoever refuses connections is taken for the leader',
+    'a connection refused by any peer is treated as a leader failure',
     inFile('consensus/election/connection-refused.ts', 'replica.leader !== id || ', ''),
   ),
   mutant(
-    'all who have lost a dead leader support each other',
+    'a pre-candidate does not grant itself a pre-vote',
     inFile(
       election,
       "  if (replica.role === 'preCandidate') supportOurselves(replica, turn);\n",
@@ -27,15 +27,15 @@ export const silenceMutants: readonly Mutant[] = [
     ),
   ),
   mutant(
-    'each word of a candidate takes the support from the one before',
+    'each pre-vote request takes the pre-vote from the previous candidate',
     inFile(support, 'supported !== undefined && comesBefore', 'supported === null && comesBefore'),
   ),
   mutant(
-    'a candidate that was not elected in its time keeps its turn',
+    'a candidate that timed out keeps its pre-vote priority',
     inFile(support, '  election.hadTurnAt.set(election.support, now);\n', ''),
   ),
   mutant(
-    'who supports another one does not wait for it',
+    'a server campaigns without waiting for the candidate it pre-voted for',
     inFile(
       election,
       "  if (replica.role === 'preCandidate' && isYielding(replica, turn.now)) return;\n",
@@ -43,7 +43,7 @@ export const silenceMutants: readonly Mutant[] = [
     ),
   ),
   mutant(
-    'a detour goes on when the leader is reached again',
+    'a follower keeps an indirect sync source after the leader is reachable again',
     inFile(
       'consensus/replication/sync-source.ts',
       "replica.pulling.isDetour && choice.reason === 'leader'",
@@ -51,11 +51,11 @@ export const silenceMutants: readonly Mutant[] = [
     ),
   ),
   mutant(
-    'who asks for what is still on its way to the source is refused',
+    'a sync source rejects a pull for entries it has yet to receive',
     inFile('consensus/replication/serve-entries.ts', 'if (isEarly(', 'if (!isEarly && isEarly('),
   ),
   mutant(
-    'two neighbours far from the leader go over to each other',
+    'two followers far from the leader choose each other as sync source',
     inFile(
       'consensus/replication/sync-source.ts',
       '(isFirstOfEquals(replica, better) ? 2 : 1)',
@@ -68,11 +68,11 @@ export const silenceMutants: readonly Mutant[] = [
     ),
   ),
   mutant(
-    'a source that brings nothing is kept as long as it speaks',
+    'a sync source that sends heartbeats but no entries is kept',
     inFile('consensus/step.ts', '  leaveIdleSource(replica, turn);\n', '  void leaveIdleSource;\n'),
   ),
   mutant(
-    'whoever was alone comes back with turns in mind that nobody else knows of',
+    'an isolated server rejoins with a diverged pre-vote rotation',
     inFile(
       support,
       'if (isQuorum(config, new Set([identity.id, ...heard]))) {',
@@ -81,11 +81,11 @@ export const silenceMutants: readonly Mutant[] = [
     inFile(support, 'import { isQuorum, memberOf }', 'import { memberOf }'),
   ),
   mutant(
-    'support of long ago elects somebody',
+    'stale pre-votes count towards a quorum',
     inFile(election, ' &&\n    !isOld(replica, turn.now, known);', ';'),
   ),
   mutant(
-    'a source on a slow line is left before it has brought anything, each time anew',
+    'the pull timeout does not grow on a slow link',
     inFile(
       'consensus/replication/pull-timeout.ts',
       'Math.max(neededMs, ',
@@ -93,11 +93,11 @@ export const silenceMutants: readonly Mutant[] = [
     ),
   ),
   mutant(
-    'a distant source is left before its first answer can have come',
+    'the pull timeout ignores the round-trip time',
     inFile('consensus/replication/pull-timeout.ts', 'peer.roundTripMs', '0'),
   ),
   mutant(
-    'a leader gives up while the others wait for a snapshot',
+    'a leader steps down while its followers wait for a snapshot',
     inFile(
       'consensus/state/live-voters.ts',
       ' && last.index >= log.base.index',
@@ -105,23 +105,23 @@ export const silenceMutants: readonly Mutant[] = [
     ),
   ),
   mutant(
-    'a leader that is heard leads on, whether anybody gets what it writes or not',
+    'a leader does not step down when heartbeats arrive but replication stalls',
     inFile(fruitless, 'isNeeded || ', 'isNeeded || replica.leader || '),
   ),
   mutant(
-    'a leader gives distant voters no more time than near ones',
+    'the replication stall timeout ignores the round-trip time',
     inFile(fruitless, 'roundTripsPerPull = 4', 'roundTripsPerPull = 0'),
   ),
   mutant(
-    'a leader gives up while a voter catches up',
+    'a leader steps down while a voter is catching up',
     inFile(fruitless, '!isWaiting || heldIndexes !== leadership.heldIndexes', '!isWaiting'),
   ),
   mutant(
-    'a leader gives up although nobody could take its place',
+    'a stalled leader steps down although no other server can be elected',
     inFile(fruitless, 'isNeeded || ', 'false && isNeeded || '),
   ),
   mutant(
-    'a leader that has given up is waited for like a living one',
+    'followers keep waiting for a leader that has stepped down',
     inFile(
       'consensus/gossip/envelope.ts',
       '  considerResignation(replica, turn, fact);\n',

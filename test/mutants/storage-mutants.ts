@@ -6,7 +6,7 @@ const snapshots = 'storage/snapshot/snapshot-file.ts';
 const archive = 'storage/archive/journal-archive.ts';
 const reading = 'storage/log/read-log-files.ts';
 
-/** Files that forget, or believe what they should not. */
+/** Mutants of durability and corruption detection in the storage layer. */
 export const storageMutants: readonly Mutant[] = [
   mutant(
     'data directory: the lock admits a server while a reader holds it',
@@ -37,15 +37,15 @@ export const storageMutants: readonly Mutant[] = [
     inFile('storage/fs/install-state.ts', 'fileSystem.syncDirectory(to);', ''),
   ),
   mutant(
-    'a reader of the log goes on where it ended, although it was cut there',
+    'a log reader reuses its cached offset after a truncation',
     inFile('storage/log/segment.ts', '  segment.readEnd = undefined;\n', ''),
   ),
   mutant(
-    'a new configuration loses the vote',
+    'persisting a configuration erases the vote',
     inFile(metadata, 'this.update({ config });', 'this.update({ config, vote: undefined });'),
   ),
   mutant(
-    'a vote loses the configuration',
+    'persisting a vote erases the configuration',
     inFile(
       metadata,
       'this.update({ term, vote });',
@@ -53,7 +53,7 @@ export const storageMutants: readonly Mutant[] = [
     ),
   ),
   mutant(
-    'a boot is not counted before the first term',
+    'the incarnation does not increase in term 0',
     inFile(
       metadata,
       'incarnation: nextIncarnation(this.incarnation, draw) }',
@@ -61,7 +61,7 @@ export const storageMutants: readonly Mutant[] = [
     ),
   ),
   mutant(
-    'a change of one fact forgets another',
+    'a metadata update clears the recovering flag',
     inFile(
       metadata,
       '{ ...this.#low.data, ...patch }',
@@ -69,7 +69,7 @@ export const storageMutants: readonly Mutant[] = [
     ),
   ),
   mutant(
-    'metadata is believed without its checksum',
+    'metadata is accepted without verifying its checksum',
     inFile(
       'storage/metadata/metadata-document.ts',
       '!isOfVersion1 && checksum !== checksumOf(content)',
@@ -77,15 +77,15 @@ export const storageMutants: readonly Mutant[] = [
     ),
   ),
   mutant(
-    'a log that ends before what was durable is believed',
+    'a log that ends before its durable watermark is accepted',
     inFile(reading, 'lastIndex < durableIndex', 'lastIndex < 0'),
   ),
   mutant(
-    'a log without its newest file is believed',
+    'a log that lacks its newest segment is accepted',
     inFile(reading, 'newestFirstIndex > 0 && !', 'newestFirstIndex < 0 && !'),
   ),
   mutant(
-    'a headless file counts as never begun',
+    'a known segment without a header is treated as never written',
     inFile(
       'storage/log/scan-segment.ts',
       '!(options.isKnown ?? hasHeader(content))',
@@ -93,7 +93,7 @@ export const storageMutants: readonly Mutant[] = [
     ),
   ),
   mutant(
-    'a log file under the name of another one is a stranger',
+    'a misnamed segment is treated as belonging to another server',
     inFile(
       'storage/log/scan-segment.ts',
       '  if (ownerOf(header) === directoryId) return false;\n',
@@ -101,11 +101,11 @@ export const storageMutants: readonly Mutant[] = [
     ),
   ),
   mutant(
-    'a server that lost a part of its log does not remember it',
+    'log loss is not recorded in the metadata',
     inFile('storage/log/recover-log.ts', '  floorStore.update({ isRecovering: true });\n', ''),
   ),
   mutant(
-    'the floor is raised before the new file is there',
+    'the log watermark is raised before the new segment exists',
     inFile(
       log,
       '    const segment = await createSegment(',
@@ -114,15 +114,15 @@ export const storageMutants: readonly Mutant[] = [
     ),
   ),
   mutant(
-    'the floor is not lowered before entries are removed',
+    'the log watermark is not lowered before a truncation',
     inFile(log, '    this.#floor.beforeCut(fromIndex, this.#segments);\n', ''),
   ),
   mutant(
-    'the floor is not lowered before a log begins anew',
+    'the log watermark is not lowered before a log reset',
     inFile(log, '    this.#floor.beforeClear(baseIndex);\n', ''),
   ),
   mutant(
-    'the floor still asks for files that a compaction removes',
+    'the log watermark still requires compacted segments',
     inFile(
       'storage/log/log-watermark.ts',
       'this.set({ ...floor, firstIndex });',
@@ -130,7 +130,7 @@ export const storageMutants: readonly Mutant[] = [
     ),
   ),
   mutant(
-    'a compaction raises the floor above a log that is just being cut',
+    'compaction raises the log watermark during a truncation',
     inFile(
       log,
       '    this.#durableIndex = Math.min(this.#durableIndex, fromIndex - 1);\n' +
@@ -140,19 +140,19 @@ export const storageMutants: readonly Mutant[] = [
     ),
   ),
   mutant(
-    'whoever reads when the log is closed finds damage',
+    'reading a closed log reports corruption',
     inFile(log, 'if (this.#isClosed || range.fromIndex <=', 'if (range.fromIndex <='),
   ),
   mutant(
-    'what a killed server left is taken for durable',
+    'unsynced data left by a killed server is treated as durable',
     inFile(reading, '    await newest.file.datasync();\n', ''),
   ),
   mutant(
-    'a fetched snapshot gets its name before its bytes are durable',
+    'a fetched snapshot is renamed before it is synced',
     inFile(snapshots, '  await syncFile(fileSystem, temporary);\n', ''),
   ),
   mutant(
-    'older snapshots go before the name of the new one is durable',
+    'old snapshots are deleted before the rename of the new one is durable',
     inFile(
       snapshots,
       '  await rename(temporary, path);\n  await syncDirectory(directory);\n  for',
@@ -160,7 +160,7 @@ export const storageMutants: readonly Mutant[] = [
     ),
   ),
   mutant(
-    'an archive whose files are gone numbers anew',
+    'an archive that lost its files restarts its sequence numbers',
     inFile(
       'storage/archive/archive-manifest.ts',
       'const lastSeq = Math.max(known?.lastSeq ?? 0, newest?.lastSeq ?? 0);',
@@ -168,11 +168,11 @@ export const storageMutants: readonly Mutant[] = [
     ),
   ),
   mutant(
-    'an archive file that is missing in the middle is passed over',
+    'a gap between archive files is ignored',
     inFile(archive, 'if (file.firstSeq > next) throw', 'if (file.firstSeq < next) throw'),
   ),
   mutant(
-    'an archive file that was cut between two frames is whole',
+    'an archive file truncated at a frame boundary is accepted',
     inFile(
       'storage/archive/archive-file.ts',
       'if (next !== lastSeq + 1) throw',
@@ -180,7 +180,7 @@ export const storageMutants: readonly Mutant[] = [
     ),
   ),
   mutant(
-    'old objects are dropped before it is noted',
+    'archive files are deleted before the manifest is updated',
     inFile(
       archive,
       '    this.#keep({ ...this.#floor, firstSeq });\n    await this.#removeBefore(firstSeq);\n',
@@ -188,27 +188,27 @@ export const storageMutants: readonly Mutant[] = [
     ),
   ),
   mutant(
-    'what has come in another way meanwhile is added once more',
+    'an archive gap that was filled concurrently is filled again',
     inFile(archive, '      if (gap.firstSeq !== this.lastSeq + 1) return;\n', ''),
   ),
   mutant(
-    'a part of what others were asked for is taken for all of it',
+    'a partially fetched archive range is treated as complete',
     inFile(archive, 'last.firstSeq + last.count - 1 !== gap.lastSeq', 'last.count === 0'),
   ),
   mutant(
-    'what a source has sent before it broke off stays open, and takes room',
+    'an interrupted archive transfer leaks its partial file',
     inFile(archive, '      await this.#giveUp().catch(() => undefined);\n', ''),
   ),
   mutant(
-    'a file of the archive that was dropped before it was read counts as damaged',
+    'an archive file deleted by retention during a read is reported as corrupt',
     inFile(archive, '      if (!this.#files.includes(file)) throw error;\n', ''),
   ),
   mutant(
-    'what was removed while it was read is reported as damage',
+    'entries truncated during a scrub are reported as corrupt',
     inFile(log, ' || cuts !== this.#cutCount) continue;', ') continue;'),
   ),
   mutant(
-    'the check of the log looks at the newest file alone',
+    'the log scrubber checks only the newest segment',
     inFile(
       log,
       'for (const segment of [...this.#segments]) {\n      const { path, firstIndex, endOffset }',
@@ -217,7 +217,7 @@ export const storageMutants: readonly Mutant[] = [
     ),
   ),
   mutant(
-    'a hole between archive and log is not seen',
+    'a gap between the archive and the log is not detected',
     inFile(
       'host/core/journal-reader.ts',
       '(known !== undefined && known.index >= log.firstIndex && known.first <= firstSeq)',
@@ -225,7 +225,7 @@ export const storageMutants: readonly Mutant[] = [
     ),
   ),
   mutant(
-    'a hole that was filled is taken to reach further into the log',
+    'a filled archive gap covers one log entry too many',
     inFile(
       'host/core/journal-reader.ts',
       'throughIndex: next.index - 1 };',
@@ -233,7 +233,7 @@ export const storageMutants: readonly Mutant[] = [
     ),
   ),
   mutant(
-    'a damaged part of the log goes although the archive lacks what is in it',
+    'a corrupt log prefix is compacted before it is archived',
     inFile('host/core/compactor.ts', 'if (index > heldIndex) return false;', ''),
   ),
 ];

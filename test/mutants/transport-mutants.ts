@@ -2,10 +2,10 @@ import { inFile, type Mutant, mutant } from './mutant.ts';
 
 const pieces = 'transport/wire/chunks.ts';
 
-/** Streams that mix things up, and bytes that stay. */
+/** Mutants of message chunking, stream ownership and buffer retention. */
 export const transportMutants: readonly Mutant[] = [
   mutant(
-    'payloads keep the network buffers in which they came',
+    'small payloads retain their entire network buffers',
     inFile(
       'consensus/state/copy-payloads.ts',
       'usedBytes >= usedFractionMin * heldBytes',
@@ -13,24 +13,24 @@ export const transportMutants: readonly Mutant[] = [
     ),
   ),
   mutant(
-    'a part is taken whatever came before it',
+    'a chunk is accepted at the wrong offset',
     inFile(pieces, ' || offset !== this.#bytes', ''),
   ),
   mutant(
-    'a part of another entry continues the one before',
+    'chunks of different entries are joined',
     inFile(pieces, 'name !== this.#name || totalBytes !== this.#totalBytes || offset', 'offset'),
   ),
   mutant(
-    'a message that was cut in two is said to follow the same entry twice',
+    'both halves of a split message carry the same previous position',
     inFile('transport/wire/messages.ts', '    prev = entries.at(-1) ?? prev;\n', ''),
   ),
   mutant(
-    'the rest of a stream is sent when the next one has begun',
+    'queued replies of an old stream are sent on the new stream',
     inFile('transport/peer/pull-replies.ts', '    this.#waiting = [];\n', ''),
     inFile('transport/peer/pull-replies.ts', '    this.#parts = undefined;\n', ''),
   ),
   mutant(
-    'a stream is taken over by who has the name of its member',
+    'a peer with the same server ID takes over the stream of a member',
     inFile(
       'transport/peer/inbound-streams.ts',
       '    if (this.#isMembersName(sender)) {\n',
@@ -38,7 +38,7 @@ export const transportMutants: readonly Mutant[] = [
     ),
   ),
   mutant(
-    'a vote is told to a call that was given up',
+    'a vote reply is sent to a cancelled call',
     inFile(
       'transport/peer/inbound-streams.ts',
       'if (place >= 0) votes.splice(place, 1);',

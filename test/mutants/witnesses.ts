@@ -1,7 +1,10 @@
 import { readFileSync, writeFileSync } from 'node:fs';
 import { z } from 'zod';
 
-/* The seed or the checker that found each planted bug last time: tried first, so that a hunt needs no luck. */
+/*
+ * A witness is the seed or checker that last killed a mutant. It runs first, so that mutation runs
+ * are fast and reproducible.
+ */
 
 export type Witnesses = Readonly<Record<string, number | string>>;
 
@@ -12,7 +15,7 @@ export const readWitnesses = (): Witnesses =>
     .record(z.string(), z.union([z.number(), z.string()]))
     .parse(JSON.parse(readFileSync(path, 'utf8')));
 
-/** Keeps what has found a bug, beside what has found the others that are still planted. */
+/** Saves a mutant's witness and drops the witnesses of mutants that no longer exist. */
 export function keepWitness(
   name: string,
   witness: number | string,

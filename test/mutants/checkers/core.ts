@@ -10,24 +10,24 @@ import { checkPullStreams, checkTailBytes } from '../../transport/pull-streams.t
 import { checkStreamOwners } from '../../transport/stream-owners.ts';
 import type { Checker } from '../checker.ts';
 
-/** The core and its transport. The cheap ones first. */
+/** Checkers for consensus and transport, cheapest first. */
 export const checkers: readonly Checker[] = [
   {
-    name: 'what is believed from whom',
+    name: 'sender validation',
     rooms: ['consensus'],
     run: () => checkWhoseMessage()[0],
   },
-  { name: 'narrow schedules', rooms: ['consensus'], run: () => checkNarrowSchedules()[0] },
-  { name: 'dead leaders', rooms: ['consensus'], run: () => checkDeadLeaders()[0] },
-  { name: 'sources of pullers', rooms: ['consensus'], run: () => checkSources()[0] },
-  { name: 'leases that are too long', rooms: ['consensus'], run: () => checkLeaseSchedules()[0] },
+  { name: 'rare message interleavings', rooms: ['consensus'], run: () => checkNarrowSchedules()[0] },
+  { name: 'leader failure detection', rooms: ['consensus'], run: () => checkDeadLeaders()[0] },
+  { name: 'sync source selection', rooms: ['consensus'], run: () => checkSources()[0] },
+  { name: 'leader lease bounds', rooms: ['consensus'], run: () => checkLeaseSchedules()[0] },
   {
-    name: 'streams of pullers',
+    name: 'replication streams',
     rooms: ['transport', 'consensus'],
     run: () => checkPullStreams(300) ?? checkTailBytes(),
   },
-  { name: 'facts as bytes', rooms: ['transport'], run: () => brokenCase(factCases) },
-  { name: 'whose streams', rooms: ['transport'], run: () => checkStreamOwners()[0] },
+  { name: 'gossip fact encoding', rooms: ['transport'], run: () => brokenCase(factCases) },
+  { name: 'inbound stream ownership', rooms: ['transport'], run: () => checkStreamOwners()[0] },
   { name: 'explorer', rooms: ['consensus'], run: exploreAll },
 ];
 

@@ -11,17 +11,17 @@ import { validationCases } from '../../server/validation-cases.ts';
 import type { Checker } from '../checker.ts';
 import { checkHands } from '../hand-checks.ts';
 
-/** What people type, post and read. */
+/** Checkers for user-facing code: configuration files, text logs, the gateway and the SDK. */
 export const checkers: readonly Checker[] = [
-  { name: 'files for people', focus: 'hands', run: checkHands },
+  { name: 'configuration and text files', focus: 'hands', run: checkHands },
   {
     name: 'bad requests',
     focus: 'gateway',
     run: () => brokenCase([...validationCases, ...isolationCases, ...storedDataCases]),
   },
-  { name: 'decisions of the client server', focus: 'gateway', run: checkGateway },
-  { name: 'two messages under way', focus: 'gateway', run: () => brokenCase(flightCases) },
-  { name: 'jobs on their way', focus: 'gateway', run: () => brokenCase(jobClaimsCases) },
+  { name: 'gateway logic', focus: 'gateway', run: checkGateway },
+  { name: 'concurrent write batches', focus: 'gateway', run: () => brokenCase(flightCases) },
+  { name: 'in-flight job claims', focus: 'gateway', run: () => brokenCase(jobClaimsCases) },
   { name: 'watch multiplexing', focus: 'gateway', run: () => brokenCase(watchMultiplexerCases) },
   { name: 'worker safety', focus: 'gateway', run: () => brokenCase(workerSafetyCases) },
   { name: 'key selectors', focus: 'gateway', run: () => brokenCase(keySelectorCases) },

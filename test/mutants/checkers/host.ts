@@ -12,10 +12,10 @@ import { levelCases } from '../../host/level-cases.ts';
 import { agentCases } from '../../orchestrator/agent/agent-cases.ts';
 import type { Checker } from '../checker.ts';
 
-/** What a server does beside the core. */
+/** Checkers for the host and the orchestrator agent. */
 export const checkers: readonly Checker[] = [
-  { name: 'choice of the quota', rooms: ['host'], run: () => brokenCase(quotaManagerCases) },
-  { name: 'reads by lease', rooms: ['host'], run: () => brokenCase(leaseReadCases) },
+  { name: 'quota selection', rooms: ['host'], run: () => brokenCase(quotaManagerCases) },
+  { name: 'lease reads', rooms: ['host'], run: () => brokenCase(leaseReadCases) },
   {
     name: 'lease checkpoints',
     rooms: ['host', 'machines'],
@@ -23,7 +23,7 @@ export const checkers: readonly Checker[] = [
   },
   { name: 'agents', rooms: ['orchestrator'], run: () => brokenCase(agentCases) },
   {
-    name: 'what a leader counts and decides alone',
+    name: 'leader timers and admission control',
     rooms: ['host', 'common'],
     run: () =>
       brokenCase([

@@ -29,24 +29,24 @@ import {
 } from '../../machines/services/volumes-check.ts';
 import type { Checker } from '../checker.ts';
 
-/** The machines, and their frame. */
+/** Checkers for the state machines and their runtime. */
 export const checkers: readonly Checker[] = [
-  { name: 'old logs and snapshots', focus: 'legacy', run: () => brokenCase(legacyCases) },
+  { name: 'legacy logs and snapshots', focus: 'legacy', run: () => brokenCase(legacyCases) },
   { name: 'memory quota', focus: 'machines', run: () => brokenCase(quotaCases) },
-  { name: 'clock of the log', focus: 'machines', run: () => checkLogTime(300) },
-  { name: 'entries of newer versions', focus: 'machines', run: checkUnreadable },
-  { name: 'naive idempotency keys', focus: 'machines', run: () => checkUseTable(40) },
-  { name: 'naive frame', focus: 'machines', run: () => checkFrame(3000) },
-  { name: 'a past that is cut everywhere', focus: 'keys', run: checkForgetting },
-  { name: 'how much of the past is kept', focus: 'keys', run: checkKeptPast },
-  { name: 'naive counts', focus: 'keys', run: () => checkCounts(5) },
-  { name: 'steps into the past', focus: 'keys', run: () => checkSteps(10_000, 100) },
+  { name: 'log clock', focus: 'machines', run: () => checkLogTime(300) },
+  { name: 'entries from newer versions', focus: 'machines', run: checkUnreadable },
+  { name: 'idempotency table model', focus: 'machines', run: () => checkUseTable(40) },
+  { name: 'state machine runtime model', focus: 'machines', run: () => checkFrame(3000) },
+  { name: 'history compaction', focus: 'keys', run: checkForgetting },
+  { name: 'history retention', focus: 'keys', run: checkKeptPast },
+  { name: 'range count model', focus: 'keys', run: () => checkCounts(5) },
+  { name: 'historical lookup cost', focus: 'keys', run: () => checkSteps(10_000, 100) },
   { name: 'leases', focus: 'keys', run: () => brokenCase(leaseCases) },
-  { name: 'naive keys', focus: 'keys', run: () => checkKeys(4000) },
+  { name: 'key-value model', focus: 'keys', run: () => checkKeys(4000) },
   { name: 'aborted transactions', focus: 'keys', run: () => checkAborts(300) },
   { name: 'restored keys', focus: 'keys', run: () => checkRestores(300) },
-  { name: 'many jobs at once', focus: 'jobs', run: () => brokenCase(jobsCases) },
-  { name: 'naive jobs', focus: 'jobs', run: () => checkJobs(100) },
+  { name: 'large job batches', focus: 'jobs', run: () => brokenCase(jobsCases) },
+  { name: 'jobs model', focus: 'jobs', run: () => checkJobs(100) },
   {
     ...{ name: 'services under uneven load', focus: 'services' },
     run: () => unevenLoads.map(wrongOfLoads).find(wrong => wrong !== undefined),
@@ -55,7 +55,7 @@ export const checkers: readonly Checker[] = [
     ...{ name: 'services with volumes', focus: 'services' },
     run: () => wrongOfRestart() ?? wrongOfSilence() ?? wrongOfLeave() ?? wrongOfDrain(),
   },
-  { name: 'updates of services', focus: 'services', run: () => brokenCase(updateCases) },
-  { name: 'naive services', focus: 'services', run: () => checkServices(60) },
-  { name: 'bytes of operations', focus: 'keys', run: () => checkBytes(100) },
+  { name: 'service updates', focus: 'services', run: () => brokenCase(updateCases) },
+  { name: 'services model', focus: 'services', run: () => checkServices(60) },
+  { name: 'operation encoding', focus: 'keys', run: () => checkBytes(100) },
 ];

@@ -18,28 +18,28 @@ import { checkSnapshotCrashes } from '../../storage/snapshot-crashes.ts';
 import { writeThroughCases } from '../../storage/write-through-cases.ts';
 import type { Checker } from '../checker.ts';
 
-/** Files, and what is lost of them. The cheap ones first. */
+/** Checkers for durability and corruption handling, cheapest first. */
 export const checkers: readonly Checker[] = [
-  { name: 'writing through', rooms: ['storage'], run: () => brokenCase(writeThroughCases) },
+  { name: 'write-through appends', rooms: ['storage'], run: () => brokenCase(writeThroughCases) },
   { name: 'data directories', rooms: ['storage'], run: () => brokenCase(dataDirectoryCases) },
   {
-    name: 'lives of posted objects',
+    name: 'journal reads',
     rooms: ['host', 'storage'],
     run: async () => checkGap() ?? (await checkJournalReading(60)),
   },
-  { name: 'damaged backups', rooms: ['storage', 'formats'], run: checkBackupDamage },
+  { name: 'corrupt backups', rooms: ['storage', 'formats'], run: checkBackupDamage },
   {
-    name: 'crash points and flipped bits of the metadata',
+    name: 'metadata crash points and bit flips',
     rooms: ['storage'],
     run: () => [...checkMetadataCrashes(10), ...checkMetadataFlips()][0],
   },
   {
-    name: 'crash points of snapshots',
+    name: 'snapshot crash points',
     rooms: ['storage'],
     run: async () => (await checkSnapshotCrashes(10))[0],
   },
   {
-    name: 'damage to the archive',
+    name: 'archive corruption',
     rooms: ['storage'],
     run: async () =>
       (await checkExtending()) ??
@@ -47,7 +47,7 @@ export const checkers: readonly Checker[] = [
       (await checkDropped()) ??
       [...(await checkArchiveDamage()), ...(await checkArchiveCrashes(5))][0],
   },
-  { name: 'check of a running log', rooms: ['storage'], run: checkRunningLog },
+  { name: 'log scrubbing', rooms: ['storage'], run: checkRunningLog },
   { name: 'bit flips', rooms: ['storage'], run: async () => (await checkBitFlips())[0] },
   {
     name: 'crash points',
