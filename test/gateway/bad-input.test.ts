@@ -107,7 +107,7 @@ const refused: readonly (readonly [string, Sent, number, string, RegExp])[] = [
     /"br"/,
   ],
   ['an unknown path', { path: '/put_some', body: '[{}]' }, 404, 'notFound', /put_some/],
-  ['an unsupported method', { method: 'GET' }, 405, 'methodNotAllowed', /does not take GET/],
+  ['an unsupported method', { method: 'GET' }, 405, 'methodNotAllowed', /does not support GET/],
   [
     'an overlong idempotency key',
     { headers: { ...json, 'idempotency-key': 'x'.repeat(300) }, body: '[{}]' },

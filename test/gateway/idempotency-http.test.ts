@@ -20,7 +20,7 @@ const writes: readonly Case[] = [
 ];
 
 function transaction(operations: readonly object[]): object {
-  // biome-ignore lint/suspicious/noThenProperty: the word of the API.
+  // biome-ignore lint/suspicious/noThenProperty: `then` is a field of the transaction API.
   return { then: operations };
 }
 

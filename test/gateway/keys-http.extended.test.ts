@@ -240,7 +240,7 @@ test('a transaction over keys and journal entries runs exactly one branch', asyn
     JSON.parse((await cluster.send('POST', '/v1/txn', JSON.stringify(body))).body);
   const job = (name: string) => ({
     compare: [{ key: 'owner', exists: false }],
-    // biome-ignore lint/suspicious/noThenProperty: the word of the API.
+    // biome-ignore lint/suspicious/noThenProperty: `then` is a field of the transaction API.
     then: [
       { op: 'put', key: 'owner', value: name },
       { op: 'put_all', entries: [{ job: name }] },

@@ -121,20 +121,20 @@ test('leases are listed in ID order from the start parameter', async t => {
 
 test('a transaction can grant a lease, revoke it and check that it is alive', async t => {
   const transact = async (body: object) => (await ask('POST', '/v1/txn', body)).body;
-  // biome-ignore lint/suspicious/noThenProperty: the word of the API.
+  // biome-ignore lint/suspicious/noThenProperty: `then` is a field of the transaction API.
   const made = await transact({ then: [{ op: 'grant', ttlMs: 60_000 }] });
   const [{ lease }] = made['results'] as [{ lease: number }];
   const put = { op: 'put', key: 'of/txn', value: 'x', lease };
   const alive = { compare: [{ lease, alive: true }] };
-  // biome-ignore lint/suspicious/noThenProperty: the word of the API.
+  // biome-ignore lint/suspicious/noThenProperty: `then` is a field of the transaction API.
   t.like(await transact({ ...alive, then: [put] }), { succeeded: true, results: [{ lease }] });
-  // biome-ignore lint/suspicious/noThenProperty: the word of the API.
+  // biome-ignore lint/suspicious/noThenProperty: `then` is a field of the transaction API.
   const hung = await transact({ compare: [{ key: 'of/txn', lease }], then: [] });
   t.like(hung, { succeeded: true });
-  // biome-ignore lint/suspicious/noThenProperty: the word of the API.
+  // biome-ignore lint/suspicious/noThenProperty: `then` is a field of the transaction API.
   const revoked = await transact({ then: [{ op: 'revoke', leases: [lease] }] });
   t.like(revoked, { results: [{ op: 'revoke', ended: 1 }] });
-  // biome-ignore lint/suspicious/noThenProperty: the word of the API.
+  // biome-ignore lint/suspicious/noThenProperty: `then` is a field of the transaction API.
   t.like(await transact({ ...alive, then: [put] }), { succeeded: false });
   t.is((await ask('GET', '/v1/kv/of/txn')).status, 404);
 });

@@ -137,7 +137,7 @@ test('retrying a timed-out acquire with its Idempotency-Key fails and suggests a
   const wanted = { holder: 'b', ttl: 1, waitMs: 300 };
   const attempt = () =>
     ask('POST', '/v1/locks/keyed/acquire', wanted, { 'idempotency-key': 'keyed-1' });
-  for (const detail of [/within 300 ms/, /within 300 ms|is gone/]) {
+  for (const detail of [/within 300 ms/, /within 300 ms|no longer in the wait queue/]) {
     const { status, body } = await attempt();
     t.is(status, 409);
     t.regex(String(body['detail']), detail);

@@ -27,7 +27,7 @@ test('a forged cursor is rejected', async t => {
 test('a content type that is invalid in an HTTP header is rejected', async t => {
   for (const type of ['a\r\nX-Evil: 1', '語', 'x'.repeat(257), '']) {
     const put = { op: 'put', key: 'typed', value: 'x', type };
-    // biome-ignore lint/suspicious/noThenProperty: the word of the API.
+    // biome-ignore lint/suspicious/noThenProperty: `then` is a field of the transaction API.
     const { body } = await transact({ then: [put] });
     t.like(body, { status: 422, code: 'wrongShape' }, JSON.stringify(type));
     t.regex(String(body['detail']), /then\.0\.type/);
@@ -39,10 +39,10 @@ test('a content type that is invalid in an HTTP header is rejected', async t => 
 
 test('a value with an unpaired surrogate is rejected', async t => {
   const half = { key: 'half', value: '\ud800' };
-  // biome-ignore lint/suspicious/noThenProperty: the word of the API.
+  // biome-ignore lint/suspicious/noThenProperty: `then` is a field of the transaction API.
   const put = await transact({ then: [{ op: 'put', ...half }] });
   t.like(put.body, { status: 422, code: 'wrongShape' });
-  t.regex(String(put.body['detail']), /then\.0\.value.*half a character/);
+  t.regex(String(put.body['detail']), /then\.0\.value.*unpaired surrogate/);
   t.is((await transact({ compare: [half] })).status, 422);
 });
 
@@ -50,15 +50,15 @@ test('a transaction rejects a range whose end is before its start', async t => {
   const range = { start: 'b', end: 'a' };
   const bodies = [
     { compare: [{ ...range, exists: true }] },
-    // biome-ignore lint/suspicious/noThenProperty: the word of the API.
+    // biome-ignore lint/suspicious/noThenProperty: `then` is a field of the transaction API.
     { then: [{ op: 'delete', ...range }] },
-    // biome-ignore lint/suspicious/noThenProperty: the word of the API.
+    // biome-ignore lint/suspicious/noThenProperty: `then` is a field of the transaction API.
     { then: [{ op: 'range', ...range }] },
   ];
   for (const body of bodies) {
     const answer = await transact(body);
     t.like(answer.body, { status: 422, code: 'wrongShape' });
-    t.regex(String(answer.body['detail']), /"end".*not behind "start"/);
+    t.regex(String(answer.body['detail']), /"end".*not greater than "start"/);
   }
 });
 

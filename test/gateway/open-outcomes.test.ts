@@ -21,18 +21,18 @@ const cases: readonly Case[] = [
   ['POST', '/put_key', json, '{}', /\/v1\/batches.*Idempotency-Key/],
   ['PUT', '/v1/kv/a', {}, 'x', /Read the key/],
   ['DELETE', '/v1/kv/a', {}, undefined, /Read the key/],
-  ['POST', '/v1/kv/a/incr', ours, undefined, /Read the key before you repeat it.*counts twice/],
-  ['POST', '/v1/txn', json, '{"then":[{"op":"incr","key":"a"}]}', /before you repeat it/],
-  ['PUT', '/v1/members/n3', json, '{"address":"localhost:1"}', /changes nothing more/],
-  ['POST', '/v1/leader/transfer', json, undefined, /shows who leads/],
+  ['POST', '/v1/kv/a/incr', ours, undefined, /Read the key before retrying.*increment twice/],
+  ['POST', '/v1/txn', json, '{"then":[{"op":"incr","key":"a"}]}', /before retrying/],
+  ['PUT', '/v1/members/n3', json, '{"address":"localhost:1"}', /"changes".*safe to retry/],
+  ['POST', '/v1/leader/transfer', json, undefined, /Check the current leader/],
   ['POST', '/v1/locks/l/acquire', json, '{"holder":"me","ttl":10}', /as the same holder/],
-  ['POST', '/v1/leases/keepalive', json, '{"leases":[1]}', /Keep them alive again/],
-  ['POST', '/v1/leases/1/keepalive', ours, undefined, /Keep it alive again/],
-  ['POST', '/v1/leases', json, '{"ttlMs":10000}', /ends by itself/],
-  ['DELETE', '/v1/leases/7', {}, undefined, /"revoked": false says/],
+  ['POST', '/v1/leases/keepalive', json, '{"leases":[1]}', /keep-alive is safe to retry/],
+  ['POST', '/v1/leases/1/keepalive', ours, undefined, /keep-alive is safe to retry/],
+  ['POST', '/v1/leases', json, '{"ttlMs":10000}', /expires on its own/],
+  ['DELETE', '/v1/leases/7', {}, undefined, /"revoked": false means/],
   ['DELETE', '/v1/kv?prefix=a', {}, undefined, /count_only.*delete them again/],
-  ['POST', '/v1/kv/compact', json, '{"revision":1}', /stays forgotten/],
-  ['POST', '/v1/locks/l/release', json, '{"token":1}', /staleToken says that it is done/],
+  ['POST', '/v1/kv/compact', json, '{"revision":1}', /Compaction is safe to retry/],
+  ['POST', '/v1/locks/l/release', json, '{"token":1}', /staleToken .* already released/],
 ];
 
 test('a write with an unknown outcome returns a hint specific to its route', async t => {
@@ -62,7 +62,7 @@ test('a write with an unknown outcome can be retried with its Idempotency-Key, a
   const open = await cluster.send('POST', '/v1/kv/a/incr', undefined, hurried);
   cluster.signal('n0', 'SIGCONT');
   t.is(open.status, 504, open.body);
-  t.regex(JSON.parse(open.body).hint, /Repeat it as it is, under the same Idempotency-Key/);
+  t.regex(JSON.parse(open.body).hint, /Retry the same request with the same Idempotency-Key/);
   const again = await cluster.send('POST', '/v1/kv/a/incr', undefined, headers);
   t.is(JSON.parse(again.body).value, '1');
   t.is(again.headers.get('idempotent-replayed'), 'true');

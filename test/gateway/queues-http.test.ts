@@ -66,7 +66,7 @@ test('a full queue returns 429 with its limit', async t => {
   const three = [{ payload: 1 }, { payload: 2 }, { payload: 3 }];
   const { status, body } = await app.post('/v1/jobs', three);
   t.is(`${status} ${body['code']}`, '429 queueFull');
-  t.regex(String(body['detail']), /no more than 2 jobs/);
+  t.regex(String(body['detail']), /at most 2 unfinished jobs/);
   t.is((await app.post('/v1/jobs', three.slice(1))).status, 201);
 });
 
@@ -123,7 +123,7 @@ test('a transaction completes a job, writes a key and adds a job exactly once', 
   t.like((await app.post('/v1/txn', finish, json)).body, { succeeded: false });
   const again = { op: 'complete_job', job: 'first', token };
   const more = { op: 'incr', key: 'count' };
-  // biome-ignore lint/suspicious/noThenProperty: the word that people write, never awaited.
+  // biome-ignore lint/suspicious/noThenProperty: `then` is a field of the transaction API.
   const refused = await app.post('/v1/txn', { then: [more, again] });
   t.is(`${refused.status} ${refused.body['code']}`, '409 staleToken');
   t.regex(String(refused.body['detail']), /^operation 1 .*does not hold the job/);

@@ -80,7 +80,7 @@ test.serial('reading a compacted revision returns 410 with the oldest available 
 });
 
 test('the keys written by a transaction share one revision, distinct from the log index', async t => {
-  // biome-ignore lint/suspicious/noThenProperty: the word of the API.
+  // biome-ignore lint/suspicious/noThenProperty: `then` is a field of the transaction API.
   const both = { then: ['x', 'y'].map(key => ({ op: 'put', key: `both/${key}`, value: key })) };
   const first = (await ask('POST', '/v1/txn', both)).body;
   t.true(Number(first['revision']) < Number(first['index']));
@@ -89,7 +89,7 @@ test('the keys written by a transaction share one revision, distinct from the lo
     keys.map(item => (item as unknown as { mod_revision: number }).mod_revision),
     [first['revision'], first['revision']],
   );
-  // biome-ignore lint/suspicious/noThenProperty: the word of the API.
+  // biome-ignore lint/suspicious/noThenProperty: `then` is a field of the transaction API.
   const posted = (await ask('POST', '/v1/txn', { then: [{ op: 'put_all', entries: [{}] }] })).body;
   t.is(posted['revision'], null);
 });
@@ -114,13 +114,13 @@ test('a transaction compares, reads and deletes ranges', async t => {
   const all = { prefix: 't/' };
   const free = { ...all, exists: false };
   const fill = ['t/1', 't/2'].map(key => ({ op: 'put', key, value: key }));
-  // biome-ignore lint/suspicious/noThenProperty: the word of the API.
+  // biome-ignore lint/suspicious/noThenProperty: `then` is a field of the transaction API.
   t.like(await transact({ compare: [free], then: fill }), { succeeded: true });
-  // biome-ignore lint/suspicious/noThenProperty: the word of the API.
+  // biome-ignore lint/suspicious/noThenProperty: `then` is a field of the transaction API.
   t.like(await transact({ compare: [free], then: fill }), { succeeded: false });
   const read = { op: 'range', ...all, limit: 1, keys_only: true };
   const erase = { op: 'delete', start: 't/', end: 't0', prev: true };
-  // biome-ignore lint/suspicious/noThenProperty: the word of the API.
+  // biome-ignore lint/suspicious/noThenProperty: `then` is a field of the transaction API.
   const done = await transact({ compare: [{ ...all, version: 1 }], then: [read, erase, read] });
   t.like(done, {
     succeeded: true,
@@ -135,7 +135,7 @@ test('a transaction compares, reads and deletes ranges', async t => {
 test('a transaction can acquire, renew and release a lock', async t => {
   const transact = async (body: object) => (await ask('POST', '/v1/txn', body)).body;
   const [lock, holder] = ['of-txn', 'me'];
-  // biome-ignore lint/suspicious/noThenProperty: the word of the API.
+  // biome-ignore lint/suspicious/noThenProperty: `then` is a field of the transaction API.
   const made = await transact({ then: [{ op: 'acquire', lock, holder, ttl: 60 }] });
   const [{ token }] = made['results'] as [{ token: number }];
   t.like((await ask('GET', `/v1/locks/${lock}`)).body, { held: true, holder, token });
@@ -145,11 +145,11 @@ test('a transaction can acquire, renew and release a lock', async t => {
     { op: 'guard', lock, token },
     { op: 'release', lock, token },
   ];
-  // biome-ignore lint/suspicious/noThenProperty: the word of the API.
+  // biome-ignore lint/suspicious/noThenProperty: `then` is a field of the transaction API.
   t.like(await transact({ compare, then: release }), { succeeded: true });
-  // biome-ignore lint/suspicious/noThenProperty: the word of the API.
+  // biome-ignore lint/suspicious/noThenProperty: `then` is a field of the transaction API.
   t.like(await transact({ compare, then: release }), { succeeded: false });
-  // biome-ignore lint/suspicious/noThenProperty: the word of the API.
+  // biome-ignore lint/suspicious/noThenProperty: `then` is a field of the transaction API.
   const stale = await transact({ then: [{ op: 'put', key: 'x', value: 'x' }, release[1]] });
   t.like(stale, { status: 409, code: 'staleToken' });
   t.regex(String(stale['detail']), /^operation 1 /);

@@ -175,7 +175,7 @@ const tooMany = { error: `expected at most ${operationsMax} elements` };
 
 export const transactionShape = z.strictObject({
   compare: z.array(comparisonShape).max(operationsMax, tooMany).default([]),
-  // biome-ignore lint/suspicious/noThenProperty: the word that people write, never awaited.
+  // biome-ignore lint/suspicious/noThenProperty: `then` is a field of the transaction API.
   then: z.array(operationShape).max(operationsMax, tooMany).default([]),
   else: z.array(operationShape).max(operationsMax, tooMany).default([]),
 });

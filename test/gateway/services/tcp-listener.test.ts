@@ -71,7 +71,7 @@ test('invalid, oversized and unterminated documents are rejected with a reason',
   t.regex(await send(`a: "${'x'.repeat(2 * 1024 * 1024)}"`), /^rejected: .* longer than 1 MiB\n$/);
   const open = await dial();
   open.write('services: {web:');
-  t.regex(await text(open), /^rejected: no end came within 1.5 s/);
+  t.regex(await text(open), /^rejected: timed out after 1.5 s/);
 });
 
 test('a listener with a token rejects documents that do not start with it', async t => {
@@ -81,7 +81,7 @@ test('a listener with a token rejects documents that do not start with it', asyn
   silent.write(`token a-word-for-friends\n${good}`);
   t.is(await text(silent), 'accepted shop\n');
   for (const other of ['', 'token another-word\n', 'token a-word-for-friends']) {
-    t.regex(await send(`${other}${good}`), /^rejected: it has to begin with/);
+    t.regex(await send(`${other}${good}`), /^rejected: the first line must be/);
   }
   t.is(received.length, 2);
 });

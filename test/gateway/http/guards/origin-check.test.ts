@@ -182,6 +182,6 @@ test('listening on a non-loopback address produces a warning', t => {
     t.is(exposureOf(host), undefined, host);
   }
   for (const host of ['0.0.0.0', '::', '10.0.0.7', 'raft.example.com']) {
-    t.regex(exposureOf(host) ?? '', /whoever reaches the port can read and change everything/);
+    t.regex(exposureOf(host) ?? '', /anyone who can reach the port can read and change all data/);
   }
 });
