@@ -139,7 +139,8 @@ const detailed: Readonly<Record<string, (detail: string) => Words>> = {
   ],
   idConflict: place => [
     'idConflict',
-    `${place === '' ? 'the job' : jobAt(place)} has the ID of an existing job with a ` + 'different queue, type or payload',
+    `${place === '' ? 'the job' : jobAt(place)} has the ID of an existing job with a ` +
+      'different queue, type or payload',
     'Choose another ID, or read the existing job with GET /v1/jobs/{id}.',
   ],
   parentNotFound: place => [
@@ -150,7 +151,7 @@ const detailed: Readonly<Record<string, (detail: string) => Words>> = {
   queueAtLimit: jobsMax => [
     'queueFull',
     `the queue is full: it allows at most ${jobsMax} unfinished jobs`,
-    "Retry after some jobs finish, or raise the queue's \"maxJobs\" setting.",
+    'Retry after some jobs finish, or raise the queue\'s "maxJobs" setting.',
   ],
   queueFull: bytesMax => [
     'queueFull',

@@ -87,7 +87,7 @@ export async function runGateway(options: GatewayOptions): Promise<RunningGatewa
   const client = uncheckedClient(publicClient);
   const streams = new StreamLimiter(resolveStreamsMax(limits));
   const watches = new WatchHub(client, streams);
-  const line = new LockLine(client);
+  const lockWaiters = new LockLine(client);
   const claims = new JobClaims(client);
   const turnstile = new Turnstile({
     writesMax: limits.httpConnectionsMax,
@@ -96,12 +96,12 @@ export async function runGateway(options: GatewayOptions): Promise<RunningGatewa
   });
   const handle = createApp({
     client,
-    metrics: new GatewayMetrics({ client, watches, line, claims, turnstile }),
+    metrics: new GatewayMetrics({ client, watches, lockWaiters, claims, turnstile }),
     watches,
     streams,
-    line,
+    lockWaiters,
     claims,
-    resting: new RestingJobs(client),
+    jobWaiters: new RestingJobs(client),
     turnstile,
     clusterName: configuration.clusterName,
     bodyMaxBytes: limits.bodyMaxBytes,
@@ -174,9 +174,7 @@ function listen(
     server.once('error', ({ code, message }: NodeJS.ErrnoException) => {
       const reason =
         code === 'EADDRINUSE' ? 'the port is in use; choose another one' : `${message}`;
-      reject(
-        new StartupError(`the gateway cannot listen on ${formatAddress(place)}: ${reason}`),
-      );
+      reject(new StartupError(`the gateway cannot listen on ${formatAddress(place)}: ${reason}`));
     });
     server.listen(place, () => resolve(server.address() as AddressInfo));
   });

@@ -44,7 +44,7 @@ export class JobsApp {
     } as unknown as ClusterClient;
     this.listener = create({
       client,
-      resting: new RestingJobs(client),
+      jobWaiters: new RestingJobs(client),
       claims: {
         waitingCount: 0,
         claim: async (wanted: Omit<TakerWanting, 'id'>) => this.#claim(wanted),

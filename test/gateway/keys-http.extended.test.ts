@@ -69,9 +69,21 @@ const refused: readonly (readonly [string, Case, number, string, RegExp])[] = [
     'preconditionFailed',
     /does not exist/,
   ],
-  ['incrementing a string', { method: 'POST', path: '/v1/kv/text/incr' }, 409, 'notANumber', /number/],
+  [
+    'incrementing a string',
+    { method: 'POST', path: '/v1/kv/text/incr' },
+    409,
+    'notANumber',
+    /number/,
+  ],
   ['POST on a key', { method: 'POST', path: '/v1/kv/a' }, 405, 'methodNotAllowed', /POST/],
-  ['an array as a transaction', { method: 'POST', path: '/v1/txn', body: '[]' }, 422, 'wrongShape', /body/],
+  [
+    'an array as a transaction',
+    { method: 'POST', path: '/v1/txn', body: '[]' },
+    422,
+    'wrongShape',
+    /body/,
+  ],
   [
     'an unknown operation',
     { method: 'POST', path: '/v1/txn', body: '{"then":[{"op":"fly"}]}' },

@@ -49,30 +49,27 @@ test('the keys attached to a lease are paginated', async t => {
   );
 });
 
-test.serial(
-  'after the first keep-alive, renewing a lease or lock writes no log entry',
-  async t => {
-    const lease = await granted(60_000);
-    const hold = { holder: 'me', ttl: 60 };
-    const { token } = (await ask('POST', '/v1/locks/quiet/acquire', hold)).body;
-    const index = async () => (await ask('GET', '/v1/kv/none')).headers.get('x-raft-index');
-    await ask('POST', `/v1/leases/${lease}/keepalive`);
-    await ask('POST', '/v1/locks/quiet/renew', { token, ttl: 60 });
-    const before = await index();
-    for (let count = 0; count < 10; count += 1) {
-      t.is((await ask('POST', `/v1/leases/${lease}/keepalive`)).status, 200);
-      const renewed = await ask('POST', '/v1/locks/quiet/renew', { token, ttl: 60 });
-      t.like(renewed.body, { lock: 'quiet', token, ttl_ms: 60_000 });
-    }
-    t.is(await index(), before);
-    const longer = await ask('POST', '/v1/locks/quiet/renew', { token, ttl: 90 });
-    t.like(longer.body, { token, ttl_ms: 90_000 }, 'a renewal can change the TTL');
-    t.true(Number(await index()) > Number(before));
-    await ask('POST', '/v1/locks/quiet/release', { token });
-    const late = await ask('POST', '/v1/locks/quiet/renew', { token, ttl: 90 });
-    t.like(late.body, { code: 'staleToken' });
-  },
-);
+test.serial('after the first keep-alive, renewing a lease or lock writes no log entry', async t => {
+  const lease = await granted(60_000);
+  const hold = { holder: 'me', ttl: 60 };
+  const { token } = (await ask('POST', '/v1/locks/quiet/acquire', hold)).body;
+  const index = async () => (await ask('GET', '/v1/kv/none')).headers.get('x-raft-index');
+  await ask('POST', `/v1/leases/${lease}/keepalive`);
+  await ask('POST', '/v1/locks/quiet/renew', { token, ttl: 60 });
+  const before = await index();
+  for (let count = 0; count < 10; count += 1) {
+    t.is((await ask('POST', `/v1/leases/${lease}/keepalive`)).status, 200);
+    const renewed = await ask('POST', '/v1/locks/quiet/renew', { token, ttl: 60 });
+    t.like(renewed.body, { lock: 'quiet', token, ttl_ms: 60_000 });
+  }
+  t.is(await index(), before);
+  const longer = await ask('POST', '/v1/locks/quiet/renew', { token, ttl: 90 });
+  t.like(longer.body, { token, ttl_ms: 90_000 }, 'a renewal can change the TTL');
+  t.true(Number(await index()) > Number(before));
+  await ask('POST', '/v1/locks/quiet/release', { token });
+  const late = await ask('POST', '/v1/locks/quiet/renew', { token, ttl: 90 });
+  t.like(late.body, { code: 'staleToken' });
+});
 
 test('one keep-alive request renews several leases', async t => {
   const kept = await granted(1000);

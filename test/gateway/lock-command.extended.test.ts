@@ -42,20 +42,23 @@ test.serial('lock forwards signals to the command and releases the lock when it 
   t.like((await ask('GET', '/v1/locks/door')).body, { held: false });
 });
 
-test.serial('lock terminates the command when the lease is revoked or cannot be renewed', async t => {
-  const lost = { code: 6, text: 'runs\nthe lock gate is lost: the command is ended\nended\n' };
-  const revoked = start('lock', 'gate', '--ttl', '2', ...patient);
-  await revoked.says(/runs/);
-  await ask('DELETE', `/v1/leases/${(await ask('GET', '/v1/locks/gate')).body['lease']}`);
-  t.deepEqual(await revoked.ended(), lost);
+test.serial(
+  'lock terminates the command when the lease is revoked or cannot be renewed',
+  async t => {
+    const lost = { code: 6, text: 'runs\nthe lock gate is lost: the command is ended\nended\n' };
+    const revoked = start('lock', 'gate', '--ttl', '2', ...patient);
+    await revoked.says(/runs/);
+    await ask('DELETE', `/v1/leases/${(await ask('GET', '/v1/locks/gate')).body['lease']}`);
+    t.deepEqual(await revoked.ended(), lost);
 
-  const cutOff = start('lock', 'gate', '--ttl', '2', ...patient);
-  await cutOff.says(/runs/);
-  started().signal('n0', 'SIGSTOP');
-  await cutOff.says(/ended/);
-  started().signal('n0', 'SIGCONT');
-  t.deepEqual(await cutOff.ended(), lost);
-});
+    const cutOff = start('lock', 'gate', '--ttl', '2', ...patient);
+    await cutOff.says(/runs/);
+    started().signal('n0', 'SIGSTOP');
+    await cutOff.says(/ended/);
+    started().signal('n0', 'SIGCONT');
+    t.deepEqual(await cutOff.ended(), lost);
+  },
+);
 
 test.serial('the lease command grants, shows, renews and revokes leases', async t => {
   const granted = await run('lease', 'grant', '60');

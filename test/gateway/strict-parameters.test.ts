@@ -96,13 +96,21 @@ const parameters: readonly Refusal[] = [
   ['GET', '/v1/kv?prefix=a&end=b', /"prefix" is "a", but "start" or "end" is given/],
   ['GET', '/v1/kv/a?maxStalenessMs=5', /"maxStalenessMs" is "5", but only consistency=bounded/],
   ['GET', '/v1/kv/a?consistency=local&maxStalenessMs=5', /but only consistency=bounded/],
-  ['GET', '/v1/kv/a?consistency=bounded', /"consistency" is "bounded", which needs a staleness bound/],
+  [
+    'GET',
+    '/v1/kv/a?consistency=bounded',
+    /"consistency" is "bounded", which needs a staleness bound/,
+  ],
   ['GET', '/v1/kv/a?consistency=Lease', /"consistency" is "Lease", expected "lease", "quorum"/],
   ['GET', '/v1/kv/a?consistency=quorum&server=n0', /but consistency=quorum is served by the/],
   ['GET', '/v1/kv/a?consistency=local&server=', /"server" is empty, expected the name/],
   ['GET', '/v1/entries?server=', /"server" is empty, expected the name/],
   ['GET', '/v1/gossip?server=', /"server" is missing/],
-  ['GET', '/v1/kv?cursor=abc', /"cursor" is "abc", expected the cursor returned with the previous page/],
+  [
+    'GET',
+    '/v1/kv?cursor=abc',
+    /"cursor" is "abc", expected the cursor returned with the previous page/,
+  ],
   [
     'GET',
     `/v1/kv?prefix=b&cursor=${Buffer.from('[1,"a"]').toString('base64url')}`,
@@ -122,7 +130,12 @@ const parameters: readonly Refusal[] = [
   ['DELETE', '/v1/kv?prefix=a&limit=1', /unknown parameter "limit"$/],
   ['DELETE', '/v1/kv?prefix=a&prev=yes', /"prev" is "yes", expected true or false/],
   ['DELETE', '/v1/kv?prefix=a', /X-Fencing-Token is missing/, { 'x-lock': 'l' }],
-  ['DELETE', '/v1/kv?prefix=a', /header If-Match has no effect on this endpoint/, { 'if-match': '*' }],
+  [
+    'DELETE',
+    '/v1/kv?prefix=a',
+    /header If-Match has no effect on this endpoint/,
+    { 'if-match': '*' },
+  ],
   ['GET', '/v1/kv?start=b&end=a', /"end" is "a", which is not greater than "start"/],
   ['GET', '/v1/kv?sort=size', /"sort" is "size", expected "key", "version"/],
   ['GET', '/v1/kv?order=down', /"order" is "down", expected "ascend", "descend"/],
@@ -173,7 +186,12 @@ const parameters: readonly Refusal[] = [
   ['DELETE', '/v1/members/n0', /Idempotency-Key has no effect/, { 'idempotency-key': 'k' }],
   ['PUT', '/v1/kv/a', /Idempotency-Key .* longer than 200/, { 'idempotency-key': 'k'.repeat(201) }],
   ['POST', '/put_all', /header If-Match has no effect on this endpoint/, { 'if-match': '"3"' }],
-  ['DELETE', '/v1/members/n0', /header If-Match has no effect on this endpoint/, { 'if-match': '*' }],
+  [
+    'DELETE',
+    '/v1/members/n0',
+    /header If-Match has no effect on this endpoint/,
+    { 'if-match': '*' },
+  ],
   ['PUT', '/v1/kv/a', /If-Match is "soon", expected an ETag/, { 'if-match': 'soon' }],
   ['PUT', '/v1/kv/a', /contradicts If-None-Match/, { 'if-match': '*', 'if-none-match': '*' }],
   ['PUT', '/v1/kv/a', /contradicts If-None-Match/, { 'if-match': '"3"', 'if-none-match': '"3"' }],
@@ -187,26 +205,23 @@ const parameters: readonly Refusal[] = [
   ['GET', '/v1/watch', /Last-Event-ID is "last", expected/, { 'last-event-id': 'last' }],
 ];
 
-test.serial(
-  'unknown, repeated, malformed and conflicting parameters are rejected',
-  async t => {
-    for (const [method, path, detail, headers = {}] of parameters) {
-      const body = method === 'PUT' ? 'x' : undefined;
-      const answer = await cluster.send(method, path, body, headers);
-      const problem = JSON.parse(answer.body);
-      const what = `${method} ${path} ${JSON.stringify(headers)}: ${answer.body}`;
-      t.true([400, 404].includes(answer.status), what);
-      t.regex(problem.detail, detail, what);
-      t.is(problem.outcome, 'rejected', what);
-      t.true(problem.hint.length > 10, what);
-      // Zod's default messages must not reach the client.
-      t.notRegex(answer.body, /Invalid input|Unrecognized|received|undefined|NaN,/, what);
-    }
-    t.true(parameters.length >= 60, `${parameters.length} cases`);
-    t.deepEqual(JSON.parse((await cluster.send('GET', '/v1/kv')).body).keys, []);
-    t.like(await cluster.view(), { members: [{ id: 'n0', leaving: false }] });
-  },
-);
+test.serial('unknown, repeated, malformed and conflicting parameters are rejected', async t => {
+  for (const [method, path, detail, headers = {}] of parameters) {
+    const body = method === 'PUT' ? 'x' : undefined;
+    const answer = await cluster.send(method, path, body, headers);
+    const problem = JSON.parse(answer.body);
+    const what = `${method} ${path} ${JSON.stringify(headers)}: ${answer.body}`;
+    t.true([400, 404].includes(answer.status), what);
+    t.regex(problem.detail, detail, what);
+    t.is(problem.outcome, 'rejected', what);
+    t.true(problem.hint.length > 10, what);
+    // Zod's default messages must not reach the client.
+    t.notRegex(answer.body, /Invalid input|Unrecognized|received|undefined|NaN,/, what);
+  }
+  t.true(parameters.length >= 60, `${parameters.length} cases`);
+  t.deepEqual(JSON.parse((await cluster.send('GET', '/v1/kv')).body).keys, []);
+  t.like(await cluster.view(), { members: [{ id: 'n0', leaving: false }] });
+});
 
 type Body = readonly [method: string, path: string, body: unknown, detail: RegExp];
 
@@ -237,7 +252,12 @@ const bodies: readonly Body[] = [
   ['POST', '/v1/txn', compare({ key: 'a', version: 1, value: 'x' }), /got version and value/],
   ['POST', '/v1/txn', compare({ key: 'a', version: -1 }), /compare\.0\.version" is -1, expected/],
   ['POST', '/v1/txn', compare({ key: 'a', version: 1, is: '==' }), /is "==", expected "=", "!="/],
-  ['POST', '/v1/txn', compare({ key: 'a', exists: true, is: '=' }), /"exists" cannot be combined with "is"/],
+  [
+    'POST',
+    '/v1/txn',
+    compare({ key: 'a', exists: true, is: '=' }),
+    /"exists" cannot be combined with "is"/,
+  ],
   ['POST', '/v1/txn', compare({ key: 'a', token: 1 }), /expected a "lock" with "token"/],
   ['POST', '/v1/txn', compare({ lock: 'a', exists: true }), /expected a "key" with "exists"/],
   ['POST', '/v1/locks/l/acquire', { ttl: 1 }, /"holder" is missing, expected a name/],
@@ -275,7 +295,12 @@ const bodies: readonly Body[] = [
   ['POST', '/v1/locks/l/acquire', { holder: 'x', ttl: 1, waitMs: -1 }, /"waitMs" is -1, expected/],
   ['POST', '/v1/locks/l/acquire', { holder: 'x', ttl: 1, waitMs: 1e9 }, /"waitMs" is 1000000000/],
   ['POST', '/v1/locks/l/acquire', { holder: 'x', ttl: 1, waitms: 1 }, /did you mean "waitMs"/],
-  ['POST', '/v1/locks/l/acquire', { holder: '\ud800', ttl: 1 }, /which contains an unpaired surrogate/],
+  [
+    'POST',
+    '/v1/locks/l/acquire',
+    { holder: '\ud800', ttl: 1 },
+    /which contains an unpaired surrogate/,
+  ],
   ['POST', '/v1/leases', {}, /"ttlMs" is missing, expected milliseconds/],
   ['POST', '/v1/leases', { ttlMs: 1.5 }, /"ttlMs" is 1\.5, expected an integer number of milli/],
   ['POST', '/v1/leases', { ttl: 1 }, /unknown field "ttl"/],
@@ -288,17 +313,20 @@ const bodies: readonly Body[] = [
   ['POST', '/v1/leader/transfer', { to: 1 }, /"to" is 1, expected the name of a server/],
 ];
 
-test.serial("an invalid body is rejected with a specific message instead of zod's default", async t => {
-  for (const [method, path, body, detail] of bodies) {
-    const answer = await cluster.send(method, path, JSON.stringify(body));
-    const problem = JSON.parse(answer.body);
-    const what = `${method} ${path} ${JSON.stringify(body)}: ${answer.body}`;
-    t.true([400, 422].includes(answer.status), what);
-    t.regex(problem.detail, detail, what);
-    t.notRegex(answer.body, /Invalid input|Unrecognized|received|undefined/, what);
-  }
-  t.deepEqual(JSON.parse((await cluster.send('GET', '/v1/kv')).body).keys, []);
-});
+test.serial(
+  "an invalid body is rejected with a specific message instead of zod's default",
+  async t => {
+    for (const [method, path, body, detail] of bodies) {
+      const answer = await cluster.send(method, path, JSON.stringify(body));
+      const problem = JSON.parse(answer.body);
+      const what = `${method} ${path} ${JSON.stringify(body)}: ${answer.body}`;
+      t.true([400, 422].includes(answer.status), what);
+      t.regex(problem.detail, detail, what);
+      t.notRegex(answer.body, /Invalid input|Unrecognized|received|undefined/, what);
+    }
+    t.deepEqual(JSON.parse((await cluster.send('GET', '/v1/kv')).body).keys, []);
+  },
+);
 
 test.serial('false, empty and negative parameter values are honoured', async t => {
   const ask = async (path: string) => JSON.parse((await cluster.send('GET', path)).body);

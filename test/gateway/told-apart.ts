@@ -59,7 +59,8 @@ export function checkFingerprints(): string | undefined {
 export function checkCursors(): string | undefined {
   for (const start of ['a', 'ü\u0000\u00ff'].map(text => utf8BytesOf(text))) {
     const cursor = { revision: 7, start };
-    if (!isDeepStrictEqual(cursorOf(cursorText(cursor)), cursor)) return `cursor did not round-trip: ${start}`;
+    if (!isDeepStrictEqual(cursorOf(cursorText(cursor)), cursor))
+      return `cursor did not round-trip: ${start}`;
   }
   const strange = [
     { revision: 0, start: 'a' as ByteString },

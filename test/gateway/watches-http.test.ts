@@ -78,19 +78,22 @@ test('an idle watch with progress=true sends periodic progress events', async t 
   t.is(reader.of('put').length, 0);
 });
 
-test.serial('a watch from a compacted revision ends with the oldest available revision', async t => {
-  const [first = 0, , , last = 0] = await changes('old/');
-  await ask('POST', '/v1/kv/compact', { revision: last });
-  const reader = watch(t, `prefix=old/&after=${first}`);
-  await until('the watch ends', () => reader.of('end').length > 0);
-  const [end] = reader.of('end');
-  t.is(end?.data['code'], 'forgotten');
-  t.regex(String(end?.data['detail']), new RegExp(`only what came after revision ${last}$`));
-  t.is(end?.data['oldest_revision'], last);
-  const again = watch(t, `prefix=old/&after=${end?.data['oldest_revision']}`);
-  await ask('PUT', '/v1/kv/old/new', 'x');
-  await until('the new watch receives the put', () => again.of('put').length > 0);
-});
+test.serial(
+  'a watch from a compacted revision ends with the oldest available revision',
+  async t => {
+    const [first = 0, , , last = 0] = await changes('old/');
+    await ask('POST', '/v1/kv/compact', { revision: last });
+    const reader = watch(t, `prefix=old/&after=${first}`);
+    await until('the watch ends', () => reader.of('end').length > 0);
+    const [end] = reader.of('end');
+    t.is(end?.data['code'], 'forgotten');
+    t.regex(String(end?.data['detail']), new RegExp(`only what came after revision ${last}$`));
+    t.is(end?.data['oldest_revision'], last);
+    const again = watch(t, `prefix=old/&after=${end?.data['oldest_revision']}`);
+    await ask('PUT', '/v1/kv/old/new', 'x');
+    await until('the new watch receives the put', () => again.of('put').length > 0);
+  },
+);
 
 test('a lock watch reports the current holder and each later one', async t => {
   const url = `${started().url}/v1/locks/office/watch`;

@@ -30,7 +30,8 @@ export function checkWords(): string | undefined {
     if (told.join() !== expected.join()) return `after revision ${seen}: received ${told.join()}`;
     const early = events.find(({ id }, at) => told.slice(at + 1).some(later => later <= id));
     if (early !== undefined) return `ID ${early.id} was sent before its revision was complete`;
-    if (seen < through && events.at(-1)?.id !== through) return 'the last event ID is not the last revision';
+    if (seen < through && events.at(-1)?.id !== through)
+      return 'the last event ID is not the last revision';
   }
   return undefined;
 }

@@ -25,7 +25,8 @@ export const workerName = textThat(problemOfText)(2 * nameMaxBytes);
 export const jobId = textThat(problemOfText)(ownIdMaxBytes);
 
 export const wholeFrom = (min: number, max: number) => whole('an integer', min, max);
-export const milliseconds = (min: number, max = spanMaxMs) => whole('an integer number of milliseconds', min, max);
+export const milliseconds = (min: number, max = spanMaxMs) =>
+  whole('an integer number of milliseconds', min, max);
 const tokenProblem = 'expected the token with which the job was claimed';
 export const jobToken = z
   .number({ error: tokenProblem })

@@ -15,7 +15,8 @@ export const staleJobToken = (id: string, isCancelled: boolean): RequestProblem 
     'staleToken',
     isCancelled
       ? `the job ${JSON.stringify(id)} was cancelled, so its token is no longer valid`
-      : `the token does not hold the job ${JSON.stringify(id)}: the attempt has ended or its ` + 'lease has expired',
+      : `the token does not hold the job ${JSON.stringify(id)}: the attempt has ended or its ` +
+          'lease has expired',
     'Nothing was changed. Stop working on this job and claim another.',
   );
 

@@ -90,7 +90,11 @@ export function newJobOf(body: NewJobBody, payload: PayloadReader, of = ''): New
   const { id, after, ifDead = 'wait' } = body;
   if (id !== undefined && isReservedId(id)) {
     const detail = `"id"${of} is ${JSON.stringify(id)}, which is reserved by the cluster`;
-    throw new RequestProblem('reservedId', detail, 'Choose another ID, or omit it to have one generated.');
+    throw new RequestProblem(
+      'reservedId',
+      detail,
+      'Choose another ID, or omit it to have one generated.',
+    );
   }
   return {
     name: id,

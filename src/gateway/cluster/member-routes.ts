@@ -34,8 +34,7 @@ const replaceShape = z
   })
   .superRefine(({ with: other, address }, context) => {
     if (address === undefined || other !== undefined) return;
-    const message =
-      'but "with" is missing: set it to the name of the replacement server';
+    const message = 'but "with" is missing: set it to the name of the replacement server';
     context.addIssue({ code: 'custom', path: ['address'], message });
   });
 

@@ -15,11 +15,11 @@ export type GatewayContext = {
   readonly watches: WatchHub;
   readonly streams: StreamLimiter;
   /** Requests waiting for a lock at this gateway. */
-  readonly line: LockLine;
+  readonly lockWaiters: LockLine;
   /** Claim requests waiting for jobs at this gateway. */
   readonly claims: JobClaims;
   /** Requests waiting for a job to reach a terminal state. */
-  readonly resting: RestingJobs;
+  readonly jobWaiters: RestingJobs;
   readonly turnstile: Turnstile;
   readonly clusterName: string;
   readonly bodyMaxBytes: number;

@@ -113,12 +113,12 @@ const parents = route({
 
 function untilAtRest(
   ctx: Exchange,
-  { resting }: GatewayContext,
+  { jobWaiters }: GatewayContext,
   id: string,
   waitMs: number,
 ): Promise<unknown> {
   const over = AbortSignal.any([goneWith(ctx, waitMs), AbortSignal.timeout(waitMs)]);
-  return resting.wait(id, over);
+  return jobWaiters.wait(id, over);
 }
 
 /** Creates the route that cancels, retries or promotes a single job. */

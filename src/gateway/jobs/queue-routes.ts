@@ -107,7 +107,7 @@ const events = route({
   }),
   headers: z.strictObject({ 'Last-Event-ID': revision.optional() }),
   async answer(ctx, context, { query: { queue, id, after }, headers, deadlineMs }) {
-    const subject = { machine: 'jobs', filter: { queue, id }, words: jobWords } as const;
+    const subject = { machine: 'jobs', filter: { queue, id }, serialize: jobWords } as const;
     // EventSource reconnects with the original URL, so Last-Event-ID takes precedence.
     const seen = headers['Last-Event-ID'] ?? after;
     await answerEventsFrom(ctx, context, { subject, tellsProgress: false }, { seen, deadlineMs });

@@ -51,8 +51,7 @@ const claim = route({
   method: 'post',
   path: '/v1/jobs/claim',
   body: jsonBody(claimShape, '{"worker":"w1","queues":["mail"],"waitMs":30000}'),
-  ifUnknown:
-    'Claim again. Undelivered jobs are requeued, at the latest when their leases expire.',
+  ifUnknown: 'Claim again. Undelivered jobs are requeued, at the latest when their leases expire.',
   async answer(ctx, { claims }, { body: { waitMs, leaseMs, ...wanted } }) {
     const signal = goneWith(ctx, waitMs);
     const claim = await claims.claim({ ...wanted, leaseMs }, { waitMs, signal });

@@ -68,7 +68,8 @@ const readBatch = route({
       return;
     }
     const detail =
-      `the batch is not among the latest ${answer.rememberedCount} batches at log index ` + `${view.appliedIndex}; if it is still in flight, it may yet commit`;
+      `the batch is not among the latest ${answer.rememberedCount} batches at log index ` +
+      `${view.appliedIndex}; if it is still in flight, it may yet commit`;
     const hint = "Check again after the write's deadline, or retry with its Idempotency-Key.";
     // The batch's outcome is unknown: it may be in flight, or too old to be tracked.
     const fateless = { batch, state: 'not found', outcome: 'unknown' };

@@ -11,7 +11,8 @@ const putRoute = (path: string, body: BodyRule<Batch>): Route =>
     isWrite: true,
     body,
     ifUnknown:
-      'Check GET /v1/batches/{batch} before retrying. Send writes with an Idempotency-Key ' + 'to make retries safe.',
+      'Check GET /v1/batches/{batch} before retrying. Send writes with an Idempotency-Key ' +
+      'to make retries safe.',
     async answer(ctx, context, request) {
       const { count, data, wasMended } = request.body;
       const batchId = randomUUID();

@@ -105,7 +105,9 @@ const show = route({
   path: '/v1/leases/:id',
   params,
   query: z.strictObject({
-    cursor: textOf(attachedCursorOf, 'the cursor returned with the previous page').default(firstPage),
+    cursor: textOf(attachedCursorOf, 'the cursor returned with the previous page').default(
+      firstPage,
+    ),
     limit,
   }),
   async answer(ctx, { client }, { params: { id: lease }, query, deadlineMs }) {

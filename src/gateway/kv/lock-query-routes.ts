@@ -91,7 +91,7 @@ const watch = route({
     const key = lockKey(lock);
     const wants = { puts: true, deletes: true, withPrevious: false };
     const filter = { start: key, end: endOfKey(key), ...wants };
-    const subject = { machine: 'keys', filter, words: lockWords } as const;
+    const subject = { machine: 'keys', filter, serialize: lockWords } as const;
     const after = Math.min(newest, headers['Last-Event-ID'] ?? newest);
     await answerEvents(ctx, context, { subject, after, tellsProgress: false, opening });
   },

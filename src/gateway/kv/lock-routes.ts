@@ -53,7 +53,7 @@ const acquire = route({
       const leftMs = Math.max(1, untilMs - Date.now());
       const ended = hasToken(answer)
         ? answer
-        : await context.line.wait(place, { waitMs: leftMs, signal: gone });
+        : await context.lockWaiters.wait(place, { waitMs: leftMs, signal: gone });
       if ('token' in ended) {
         const { token, revision } = ended;
         ctx.body = { lock, token, ttl_ms: ttlMs, lease: ended.lease, revision, leader };

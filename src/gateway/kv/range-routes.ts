@@ -122,7 +122,8 @@ const deleteRange = route({
         refuse('prefix', 'expected a prefix, or "start" and "end", to select the keys to delete');
       } else if (prefix === undefined && start === undefined) {
         refuse('start', 'expected a start key; use start= to delete from the first key');
-      } else if (prefix === undefined && end === undefined) refuse('end', `expected an end key; ${meant}`);
+      } else if (prefix === undefined && end === undefined)
+        refuse('end', `expected an end key; ${meant}`);
     }),
   headers: lockHeaders,
   isWrite: true,

@@ -43,7 +43,7 @@ export const watchRoutes: readonly Route[] = [
       const subject = {
         machine: 'keys',
         filter: { ...boundsOf(query), ...wants },
-        words: keyWords({ withPrevious }),
+        serialize: keyWords({ withPrevious }),
       } as const;
       const stream = { subject, tellsProgress: query.progress };
       await answerEventsFrom(ctx, context, stream, { seen, deadlineMs });

@@ -46,7 +46,8 @@ export const publishedBody = ({ plan }: Deployment, nodes: readonly ServiceNode[
       const listening = nodes.filter(
         ({ isLost, standing }) => !isLost && standing?.listensOn.includes(port),
       );
-      const message = listening.length > 0 ? '' : 'no node is listening on this port; it may be in use';
+      const message =
+        listening.length > 0 ? '' : 'no node is listening on this port; it may be in use';
       return {
         ...{ host, port, service, target },
         nodes: listening.map(({ name }) => name),

@@ -93,7 +93,8 @@ export class DeploymentDoor {
     const received = await this.#receive(socket);
     if (typeof received === 'string') return [`rejected: ${received}`];
     const document = this.#admitted(received.text);
-    if (document === undefined) return ['rejected: the first line must be "token …" with a valid token'];
+    if (document === undefined)
+      return ['rejected: the first line must be "token …" with a valid token'];
     await this.#ownTurn();
     const { isSilent } = received;
     return this.#options.answer(document, { by: socket.remoteAddress ?? 'somebody', isSilent });

@@ -1,6 +1,6 @@
 import { randomUUID } from 'node:crypto';
 import { RequestProblem } from '../../api/core/problem.ts';
-import { writtenMember } from '../../api/core/raw-json.ts';
+import { type WrittenLimit, writtenMember } from '../../api/core/raw-json.ts';
 import { newJobOf } from '../../api/jobs/new-jobs.ts';
 import { type ByteString, byteStringOf, utf8BytesOf } from '../../common/codec/byte-string.ts';
 import { jsonMember } from '../../common/codec/json-member.ts';
@@ -55,7 +55,7 @@ function writtenOperationOf(body: Writing, text: Uint8Array, at: string): Operat
       return { op: 'jobs.add', jobs };
     }
     case 'complete_job': {
-      const limit = { maxBytes: resultMaxBytes, place: `"${at}.result"` };
+      const limit: WrittenLimit = { maxBytes: resultMaxBytes, place: `"${at}.result"` };
       const result = writtenMember(text, 'result', limit);
       return { op: 'jobs.finish', id: body.job, token: body.token, result };
     }

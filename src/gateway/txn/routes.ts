@@ -19,7 +19,8 @@ export const transactionRoutes: readonly Route[] = [
     body: jsonBody(transactionShape, example, { isLarge: true }),
     isWrite: true,
     ifUnknown:
-      'Read the affected data before retrying. A transaction is safe to retry if it ' + 'compares the mod_revision of a key that it writes.',
+      'Read the affected data before retrying. A transaction is safe to retry if it ' +
+      'compares the mod_revision of a key that it writes.',
     async answer(ctx, context, { body, bytes, ...sending }) {
       const transaction = transactionOf(body, bytes);
       const { compare, success, failure } = transaction;

@@ -87,7 +87,9 @@ function problemOfComparison(body: Named): string | undefined {
     return 'expected a "start" with "end"';
   }
   const hasRelation = !['exists', 'token', 'alive'].includes(compared);
-  return body['is'] === undefined || hasRelation ? undefined : `"${compared}" cannot be combined with "is"`;
+  return body['is'] === undefined || hasRelation
+    ? undefined
+    : `"${compared}" cannot be combined with "is"`;
 }
 
 function subjectsOf(compared: string): readonly string[] {

@@ -29,7 +29,7 @@ export type OpenWatch<Name extends WatchName> = (
 export type WatchSubject<Name extends WatchName> = {
   readonly machine: Name;
   readonly filter: WatchFilter<Name>;
-  readonly words: ChangeWords<WatchChange<Name>>;
+  readonly serialize: ChangeWords<WatchChange<Name>>;
 };
 
 /** The size of the replay buffer, which holds recent events for reconnecting clients. */
@@ -128,7 +128,7 @@ export class SharedWatch<Name extends WatchName> {
   }
 
   #inWords(changes: readonly WatchChange<Name>[], before: number, through: number): WatchMessage {
-    return messageOf(changes, { before, through }, this.#subject.words);
+    return messageOf(changes, { before, through }, this.#subject.serialize);
   }
 
   #keep(message: WatchMessage): void {

@@ -61,7 +61,12 @@ const framing: readonly (readonly [title: string, sent: string, status: number, 
   ['a TLS handshake', '\x16\x03\x01\x02\x00\x01\x00\x01\xfc\x03\x03', 400, 'badRequest'],
   ['an unknown method', 'FLY / HTTP/1.1\r\nHost: a\r\n\r\n', 400, 'badRequest'],
   ['a space before the colon', `${get}X : 1\r\n\r\n`, 400, 'badRequest'],
-  ['two Content-Length headers', `${get}Content-Length: 1\r\nContent-Length: 2\r\n\r\n`, 400, 'badRequest'],
+  [
+    'two Content-Length headers',
+    `${get}Content-Length: 1\r\nContent-Length: 2\r\n\r\n`,
+    400,
+    'badRequest',
+  ],
   [
     'Content-Length with chunked encoding',
     `${get}Content-Length: 1\r\nTransfer-Encoding: chunked\r\n\r\n`,

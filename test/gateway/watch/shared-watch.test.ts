@@ -42,7 +42,7 @@ const subject: WatchSubject<'keys'> = {
     deletes: true,
     withPrevious: false,
   },
-  words: keyWords({ withPrevious: false }),
+  serialize: keyWords({ withPrevious: false }),
 };
 
 /** A fake cluster that sends each watch all changes after its starting revision. */

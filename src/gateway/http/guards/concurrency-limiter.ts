@@ -15,7 +15,10 @@ const retryAfterMs = 1000;
 const holdMaxMs = 4 * retryAfterMs;
 
 /** Allocated once, because under overload it is thrown thousands of times. */
-const tooMuch = new ClusterError('overloaded', 'the gateway is overloaded: too many writes in flight');
+const tooMuch = new ClusterError(
+  'overloaded',
+  'the gateway is overloaded: too many writes in flight',
+);
 
 /** The state of an admitted write. */
 type Stay = {

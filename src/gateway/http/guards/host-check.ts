@@ -24,7 +24,8 @@ export function exposureOf(host: string): string | undefined {
   if (isLoopback(host)) return undefined;
   const where = isWildcard(host) ? 'all addresses of this machine' : host;
   return (
-    `listens on ${where} without authentication: anyone who can reach the port can read ` + 'and change all data and the membership; use a trusted network or 127.0.0.1'
+    `listens on ${where} without authentication: anyone who can reach the port can read ` +
+    'and change all data and the membership; use a trusted network or 127.0.0.1'
   );
 }
 

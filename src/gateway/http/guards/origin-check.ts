@@ -57,7 +57,8 @@ function refuseForeignHost(ctx: Exchange, allowedHosts: readonly string[]): void
   if (host === undefined || isKnownHost(host, allowedHosts)) return;
   const name = JSON.stringify(host.slice(0, 100));
   const hint =
-    'Use an IP address or localhost, or add the name to --allowed-hosts or to ' + '"allowedHosts" in the configuration.';
+    'Use an IP address or localhost, or add the name to --allowed-hosts or to ' +
+    '"allowedHosts" in the configuration.';
   const detail = `the Host header is ${name}, which is not listed in the allowedHosts setting`;
   throw new RequestProblem('foreignHost', detail, hint);
 }
@@ -69,7 +70,11 @@ function refuseForeignOrigin(ctx: Exchange): void {
   const page = origin === '' ? 'another site' : `${origin.slice(0, 100)}`;
   const open = [...publicPaths].join(', ');
   const hint = `Use a non-browser client or open the URL directly. Exempt paths: ${open}.`;
-  throw new RequestProblem('foreignOrigin', `cross-origin request from ${page} is not allowed`, hint);
+  throw new RequestProblem(
+    'foreignOrigin',
+    `cross-origin request from ${page} is not allowed`,
+    hint,
+  );
 }
 
 function isOwn(origin: string, ctx: Exchange): boolean {

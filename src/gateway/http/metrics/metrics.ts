@@ -17,7 +17,7 @@ const healthValues: Readonly<Record<Health, number>> = { GREEN: 2, YELLOW: 1, RE
 type Observed = {
   readonly client: ClusterClient;
   readonly watches: WatchHub;
-  readonly line: LockLine;
+  readonly lockWaiters: LockLine;
   readonly claims: JobClaims;
   readonly turnstile: Turnstile;
 };
@@ -66,7 +66,9 @@ export class GatewayMetrics {
     this.#up = gauge('server_up', '1 if the server is reachable', ['server']);
     this.#leads = gauge('server_leads', '1 if the server is the leader', ['server']);
     this.#indexes = gauge('server_index', 'Log indexes of the server', ['server', 'kind']);
-    this.#lease = gauge('server_lease_remaining_seconds', 'Time left on the leader lease', ['server']);
+    this.#lease = gauge('server_lease_remaining_seconds', 'Time left on the leader lease', [
+      'server',
+    ]);
     this.#reads = this.#counter(
       'server_reads_total',
       'Reads since the server started, by consistency level',
@@ -81,15 +83,18 @@ export class GatewayMetrics {
       'server',
       'kind',
     ]);
-    this.#syncs = this.#counter('server_log_syncs_total', 'Log batches synced to disk', [
-      'server',
-    ]);
+    this.#syncs = this.#counter('server_log_syncs_total', 'Log batches synced to disk', ['server']);
     this.#troubles = {
-      each: this.#counter('server_troubled_messages_total', 'Messages dropped or delayed by fault injection', [
-        'server',
-        'how',
-      ]),
-      all: this.#counter('troubled_messages_total', 'Messages dropped or delayed by fault injection on all servers', ['how']),
+      each: this.#counter(
+        'server_troubled_messages_total',
+        'Messages dropped or delayed by fault injection',
+        ['server', 'how'],
+      ),
+      all: this.#counter(
+        'troubled_messages_total',
+        'Messages dropped or delayed by fault injection on all servers',
+        ['how'],
+      ),
     };
     this.#figures = gauge(
       'server_machine',
@@ -100,7 +105,11 @@ export class GatewayMetrics {
     this.#idempotency = {
       keys: gauge('server_idempotency_keys', 'Idempotency keys retained', ['server']),
       bytes: gauge('server_idempotency_bytes', 'Size of the idempotency records', ['server']),
-      window: gauge('server_idempotency_window_seconds', 'Time span covered by the idempotency records', ['server']),
+      window: gauge(
+        'server_idempotency_window_seconds',
+        'Time span covered by the idempotency records',
+        ['server'],
+      ),
     };
     this.#showNow(observed);
   }
@@ -114,7 +123,7 @@ export class GatewayMetrics {
   }
 
   /** Registers the gateway's own metrics, which are read at each scrape. */
-  #showNow({ client, watches, line, claims, turnstile }: Observed): void {
+  #showNow({ client, watches, lockWaiters, claims, turnstile }: Observed): void {
     const now = (name: string, help: string, read: () => number): void => {
       this.#registry.registerMetric(collected(`gossip_raft_${name}`, help, read));
     };
@@ -125,7 +134,11 @@ export class GatewayMetrics {
     now('writes_at_once_max', 'Current limit on concurrent writes', () => turnstile.limit);
     now('writes_refused_total', 'Writes rejected due to overload', () => turnstile.refusedCount);
     now('watches', 'Upstream watches open from this gateway', () => watches.upstreamCount);
-    now('lock_waiters', 'Requests waiting for a lock at this gateway', () => line.waiterCount);
+    now(
+      'lock_waiters',
+      'Requests waiting for a lock at this gateway',
+      () => lockWaiters.waiterCount,
+    );
     now('job_waiters', 'Requests waiting for jobs at this gateway', () => claims.waitingCount);
   }
 

@@ -52,7 +52,9 @@ function readQuery<Shape extends z.ZodObject>(
   known: readonly string[],
 ): z.output<Shape> {
   const takes =
-    known.length === 0 ? `${ctx.path} accepts no parameters` : `${ctx.path} accepts ${known.join(', ')}`;
+    known.length === 0
+      ? `${ctx.path} accepts no parameters`
+      : `${ctx.path} accepts ${known.join(', ')}`;
   const values: Record<string, string> = {};
   for (const [name, value] of pairsOf(ctx.querystring)) {
     if (!known.includes(name)) {
@@ -176,7 +178,11 @@ function headerPicker<Shape extends z.ZodObject>(shape: Shape): Reader<Shape> {
 function refuseEmpty(ctx: Exchange): void {
   const name = promisingHeaders.find(({ key }) => ctx.req.headers[key] === '')?.name;
   if (name === undefined) return;
-  throw new RequestProblem('badParameter', `the header ${name} is empty`, 'Set a value or omit the header.');
+  throw new RequestProblem(
+    'badParameter',
+    `the header ${name} is empty`,
+    'Set a value or omit the header.',
+  );
 }
 
 function refuseAny(ctx: Exchange, headers: readonly Header[]): void {
@@ -186,7 +192,11 @@ function refuseAny(ctx: Exchange, headers: readonly Header[]): void {
     name === idempotencyHeader
       ? 'Omit the header; this request is safe to retry without it.'
       : `Omit the header; ${ctx.path} does not support this condition.`;
-  throw new RequestProblem('badParameter', `the header ${name} has no effect on this endpoint`, hint);
+  throw new RequestProblem(
+    'badParameter',
+    `the header ${name} has no effect on this endpoint`,
+    hint,
+  );
 }
 
 const pickIdempotencyKey = headerPicker(

@@ -12,7 +12,11 @@ const members = (...ids: readonly string[]): ClusterView =>
 test("a server's metrics disappear when it leaves the cluster", async t => {
   const metrics = new GatewayMetrics({
     client: { pendingBytes: 0, sent: { commands: 0, messages: 0 } },
-    ...{ watches: { upstreamCount: 0 }, line: { waiterCount: 0 }, claims: { waitingCount: 0 } },
+    ...{
+      watches: { upstreamCount: 0 },
+      lockWaiters: { waiterCount: 0 },
+      claims: { waitingCount: 0 },
+    },
     turnstile: openTurnstile,
   } as never);
   metrics.observeCluster(members('n0', 'n1'));
