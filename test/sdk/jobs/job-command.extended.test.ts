@@ -39,11 +39,11 @@ test.serial('queues and schedules are set, listed and explained', async t => {
 test.serial('what is wrong is said in one sentence', async t => {
   const wrong: readonly (readonly [RegExp, ...string[]])[] = [
     [/the payload is no JSON/, 'job', 'add', 'mail', '{'],
-    [/whole number from 0 to 1000/, 'job', 'add', 'mail', '1', '--priority', '5000'],
+    [/integer from 0 to 1000/, 'job', 'add', 'mail', '1', '--priority', '5000'],
     [/there is no job "nobody"/, 'job', 'get', 'nobody'],
     [/there is no state "odd", only/, 'job', 'list', '--state', 'odd'],
     [/"concurrency" is 0/, 'queue', 'set', 'mail', '{"concurrency":0}'],
-    [/a pattern of cron/, 'schedule', 'put', 'x', '{"cron":"x","payload":1}'],
+    [/a cron pattern/, 'schedule', 'put', 'x', '{"cron":"x","payload":1}'],
     [/there is no schedule "x"/, 'schedule', 'remove', 'x'],
   ];
   for (const [sentence, command = '', ...words] of wrong) {
