@@ -39,7 +39,7 @@ test.serial('queues and schedules are set, listed and explained', async t => {
 test.serial('what is wrong is said in one sentence', async t => {
   const wrong: readonly (readonly [RegExp, ...string[]])[] = [
     [/the payload is no JSON/, 'job', 'add', 'mail', '{'],
-    [/integer from 0 to 1000/, 'job', 'add', 'mail', '1', '--priority', '5000'],
+    [/whole number from 0 to 1000/, 'job', 'add', 'mail', '1', '--priority', '5000'],
     [/there is no job "nobody"/, 'job', 'get', 'nobody'],
     [/there is no state "odd", only/, 'job', 'list', '--state', 'odd'],
     [/"concurrency" is 0/, 'queue', 'set', 'mail', '{"concurrency":0}'],
