@@ -20,12 +20,18 @@ export function violationsOf(replica: Replica): string[] {
   expect(replica.durableIndex <= last.index, 'I8: the durable index lies within the log');
   expect(replica.applyIndex <= commit.index, 'I6: only committed entries are applied');
   expect(replica.applyIndex <= replica.durableIndex, 'only durable entries are applied');
-  expect((role === 'leader') === (replica.leadership !== undefined), 'leader state exists only on a leader');
+  expect(
+    (role === 'leader') === (replica.leadership !== undefined),
+    'leader state exists only on a leader',
+  );
   expect(
     role !== 'leader' || replica.pulling.stream === undefined,
     'I4: a leader has no sync source',
   );
-  expect(role !== 'leader' || replica.vote === replica.identity.id, 'a leader has voted for itself');
+  expect(
+    role !== 'leader' || replica.vote === replica.identity.id,
+    'a leader has voted for itself',
+  );
   expect(log.tailBytes === sizeOfAll(log.tail), 'tailBytes equals the size of the log tail');
   const configTerm = replica.config?.id.term ?? 0;
   expect(configTerm <= replica.term, 'I12: the configuration term is at most the current term');

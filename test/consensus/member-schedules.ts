@@ -74,8 +74,7 @@ export const memberSchedules: readonly Demand[] = [
     },
   },
   {
-    title:
-      'a joining server becomes a learner only on a fact with the current configuration ID',
+    title: 'a joining server becomes a learner only on a fact with the current configuration ID',
     holds: () => {
       const server = awaiting('n3');
       // A stale fact from a replaced directory that was joining under an older configuration.

@@ -100,7 +100,11 @@ test('a fresh server joins a bootstrap server only if it accepted that data dire
 
 test('a fresh server accepts the bootstrap configuration from another member, or after a restart', t => {
   t.is(hearOfFounding('n2', 'another founder'), 'follower', 'n2 has already joined');
-  t.is(hearOfFounding('n0', undefined), 'follower', 'no bootstrap server was accepted since startup');
+  t.is(
+    hearOfFounding('n0', undefined),
+    'follower',
+    'no bootstrap server was accepted since startup',
+  );
 });
 
 test('a wiped server reports the directory mismatch and does not join', t => {

@@ -158,8 +158,7 @@ const nearSchedules: readonly Demand[] = [
     },
   },
   {
-    title:
-      'of two neighbours far from the leader, the higher ID switches to the other first',
+    title: 'of two neighbours far from the leader, the higher ID switches to the other first',
     holds: () => {
       const [first, second] = [goesOverAtMs('n0'), goesOverAtMs('n2')];
       return second < 6000 && first > second + 2000 && first < 12_000;

@@ -77,7 +77,10 @@ test.serial('who does not exist is neither removed, nor replaced, nor made the l
   const leader = await cluster.leader();
   const already = await cluster.send('POST', '/v1/leader/transfer', `{"to":"${leader}"}`);
   t.is(already.status, 409);
-  t.like(JSON.parse(already.body), { code: 'cannotTransfer', detail: `${leader} leads already` });
+  t.like(JSON.parse(already.body), {
+    code: 'cannotTransfer',
+    detail: `${leader} is already the leader`,
+  });
 });
 
 test.serial('who cannot serve is not ready, and says why', async t => {

@@ -145,7 +145,7 @@ test.serial('changes that would lose the majority, and other nonsense, are refus
   const { host, port } = cluster.addressOf(other);
   const taken = await send('PUT', '/v1/members/n9', { address: `${host}:${port}` });
   t.is(taken.status, 409);
-  t.regex(taken.detail, new RegExp(`that is where ${other} is`));
+  t.regex(taken.detail, new RegExp(`the address belongs to ${other}`));
 
   await cluster.kill(third);
   await until('the leader has not heard of it for an election timeout', async () => {

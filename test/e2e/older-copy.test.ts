@@ -25,7 +25,7 @@ test('a directory that is put back from an older copy stops its server at every 
     for (let start = 1; start <= 3; start += 1) {
       cluster.startServer('n1');
       t.not(await cluster.exitOf('n1'), 0, `copy of boot ${boot}, start ${start}`);
-      t.regex(cluster.output('n1'), /put back from an older copy.*member replace n1/s);
+      t.regex(cluster.output('n1'), /restored from an older copy.*member replace n1/s);
     }
   }
   t.is((await cluster.send('POST', '/v1/members/n1/replace', '{}')).status, 202);
@@ -64,7 +64,7 @@ test('an older copy that is started together with one who was away loses nothing
   cluster.startServer('n0');
   cluster.startServer('n1');
   t.not(await cluster.exitOf('n1'), 0);
-  t.regex(cluster.output('n1'), /put back from an older copy/);
+  t.regex(cluster.output('n1'), /restored from an older copy/);
   cluster.startServer('n2');
   await cluster.leader();
   const found = (await cluster.entries()).map(({ data }) => data);

@@ -150,7 +150,7 @@ test('a range that cannot be is refused, and one that is not applied here does n
     for (const number of [Number.NaN, -1, 1.5, 2 ** 53]) {
       t.is(
         refusalOf({ ...sound, [field]: number }),
-        `REFUSAL_INVALID: ${field} is ${number}, not a whole number of at most 2^52`,
+        `REFUSAL_INVALID: ${field} is ${number}, expected an integer from 0 to 2^52`,
       );
     }
   }

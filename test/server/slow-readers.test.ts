@@ -103,7 +103,7 @@ test('who takes something now and then is slow; who takes nothing is given up', 
   t.teardown(() => clearInterval(taking));
   await t.notThrowsAsync(write(call as never, {}, 100));
   clearInterval(taking);
-  await t.throwsAsync(write(call as never, {}, 100), { message: /has taken nothing for 0.1 s/ });
+  await t.throwsAsync(write(call as never, {}, 100), { message: /has read nothing for 0.1 s/ });
 });
 
 /** Sets the keys k1, k2, … with values of 1 MiB. */

@@ -322,8 +322,12 @@ test('decoding rejects unknown enum values', t => {
       message: /reason/,
     });
     const change = { id: 'n1', change: unknown, remove: true, replaceDirectoryId: 'd' };
-    t.throws(() => readMemberChange(change as never), { message: /no such change/ });
+    t.throws(() => readMemberChange(change as never), {
+      message: /unknown type of membership change/,
+    });
   }
   const notRemoved = { id: 'n1', change: 'remove', remove: false };
-  t.throws(() => readMemberChange(notRemoved as never), { message: /no such change/ });
+  t.throws(() => readMemberChange(notRemoved as never), {
+    message: /unknown type of membership change/,
+  });
 });

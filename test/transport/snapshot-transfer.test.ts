@@ -241,7 +241,7 @@ test('a snapshot transfer rejects an unrequested offset and invalid numbers', t 
       t.throws(() => read({ [field]: value }), undefined, field);
     }
   }
-  t.throws(() => read({ count: 0 }), { message: /no object/ });
+  t.throws(() => read({ count: 0 }), { message: /must be at least 1/ });
 });
 
 test('a large journal batch is chunked if the receiver supports chunks', t => {
@@ -249,7 +249,11 @@ test('a large journal batch is chunked if the receiver supports chunks', t => {
   const batch = { index: 5, term: 1, wallMs: 7, firstSeq: 3, count: 2, data };
   const parts = [...writeTransferredBatch(batch, { takesParts: true })];
   t.is(parts.length, 3);
-  t.is([...writeTransferredBatch(batch, { takesParts: false })].length, 1, 'older servers get one message');
+  t.is(
+    [...writeTransferredBatch(batch, { takesParts: false })].length,
+    1,
+    'older servers get one message',
+  );
   const assembly = new Assembly({ usedBytes: 0, maxBytes: wholeMaxBytes });
   const read = parts.map(part => readTransferredBatch(part as never, assembly));
   t.deepEqual(read, [undefined, undefined, batch]);

@@ -78,7 +78,9 @@ export const streamOwners: readonly Demand[] = [
       const { open, received } = openers();
       const first = open('n1');
       const stranger = open('n1', 'elsewhere');
-      const isRefused = /n1 is connected with another data directory/.test(stranger.problem ?? '');
+      const isRefused = /n1 is already connected with another data directory/.test(
+        stranger.problem ?? '',
+      );
       // The message must be dropped, or the member would get a reply with a time from another
       // clock.
       return isRefused && !first.isEnded && received.length === 1;
@@ -98,7 +100,7 @@ export const streamOwners: readonly Demand[] = [
       const { open, received } = openers();
       const stream = open('stranger1');
       stream.emit('data', { envelope: wireOf('stranger2'), probeMs: 1 });
-      const isRefused = /is of stranger1, not of stranger2/.test(stream.problem ?? '');
+      const isRefused = /belongs to stranger1, not to stranger2/.test(stream.problem ?? '');
       return isRefused && received.length === 1;
     },
   },

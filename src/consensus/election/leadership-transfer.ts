@@ -55,7 +55,8 @@ function problemOf(
 ): string | undefined {
   const { leadership, identity, config } = replica;
   if (leadership === undefined) return 'this server is not the leader';
-  if (leadership.transfer !== undefined) return `a transfer to ${leadership.transfer.to} is already in progress`;
+  if (leadership.transfer !== undefined)
+    return `a transfer to ${leadership.transfer.to} is already in progress`;
   if (transferee === undefined) return 'no other voter can be reached';
   if (transferee === identity.id) return `${transferee} is already the leader`;
   if (!votersOf(config).some(({ id }) => id === transferee)) return `${transferee} is not a voter`;

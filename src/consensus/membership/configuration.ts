@@ -12,7 +12,6 @@ import { mayJoin, waitToBeAdded } from './join.ts';
 import { endDeparture } from './removal.ts';
 import { objectionTo, type Sender } from './validate-config.ts';
 
-
 /** Adopts a newer configuration if it passes the checks in validate-config.ts. */
 export function adoptConfig(
   replica: Replica,

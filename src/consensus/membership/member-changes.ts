@@ -34,9 +34,12 @@ function problemOf(
   const replaced = changes.filter(({ type }) => type === 'replace');
   const [first] = replaced;
   if (first === undefined) return undefined;
-  if (changes.length > 1) return 'a replacement removes a voter and cannot be combined with other changes';
+  if (changes.length > 1)
+    return 'a replacement removes a voter and cannot be combined with other changes';
   if (!members.some(({ id }) => id === first.id)) return `there is no member ${first.id}`;
-  return first.id === leader ? `cannot replace ${leader}: it is the leader, so its data directory is not lost` : undefined;
+  return first.id === leader
+    ? `cannot replace ${leader}: it is the leader, so its data directory is not lost`
+    : undefined;
 }
 
 function applied(members: readonly Member[], change: MemberChange): readonly Member[] {

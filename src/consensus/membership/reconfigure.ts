@@ -33,7 +33,8 @@ export function onChangeMembers(
 ): void {
   if (leadership === undefined) answer(turn, id, { type: 'refused', reason: 'notLeader', leader });
   else if (leadership.memberRequests.length >= requestsMax) {
-    const problem = 'too many membership changes are pending; check that a majority of servers is up';
+    const problem =
+      'too many membership changes are pending; check that a majority of servers is up';
     answer(turn, id, unsafe(problem));
   } else leadership.memberRequests.push({ id, changes, configId: undefined });
 }

@@ -34,5 +34,7 @@ export function noteOutdated(replica: Replica, turn: Turn): void {
 export const haltOutdated = ({ identity: { id } }: Replica): Effect => ({
   type: 'halt',
   reason:
-    `the cluster knows a later boot of ${id} than its data directory does: the directory ` + 'was restored from an older copy and has lost votes and entries. Replace the member ' + `(member replace ${id}) and start the server with an empty directory`,
+    `the cluster knows a later boot of ${id} than its data directory does: the directory ` +
+    'was restored from an older copy and has lost votes and entries. Replace the member ' +
+    `(member replace ${id}) and start the server with an empty directory`,
 });

@@ -173,7 +173,10 @@ function haltOverLoss(turn: Turn, source: NodeId, index: number): void {
   turn.effects.push({
     type: 'halt',
     reason:
-      `the log of ${source} conflicts with committed entry ${index} on this server: one of ` + 'the two disks has lost or altered data. Nothing was removed here. Keep this ' + 'directory, compare it with the others (gossip-raft export), and create a new ' + 'cluster from the best one (gossip-raft recover)',
+      `the log of ${source} conflicts with committed entry ${index} on this server: one of ` +
+      'the two disks has lost or altered data. Nothing was removed here. Keep this ' +
+      'directory, compare it with the others (gossip-raft export), and create a new ' +
+      'cluster from the best one (gossip-raft recover)',
   });
 }
 

@@ -35,7 +35,10 @@ export const sizeOfAll = (entries: readonly Entry[]): number =>
 
 export function createLog({ base, runs, lastIndex, tail }: PersistentState['log']): Log {
   const last = tail.at(-1);
-  assert(last === undefined || last.index === lastIndex, 'the cached tail must end at the last index');
+  assert(
+    last === undefined || last.index === lastIndex,
+    'the cached tail must end at the last index',
+  );
   const log: Log = {
     base,
     lastIndex,

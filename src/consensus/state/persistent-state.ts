@@ -1,7 +1,6 @@
 import type { DirectoryId, LogIndex, NodeId, Position, Term } from '../../common/types.ts';
 import type { Config, Entry } from './facts.ts';
 
-
 /** The newest known incarnation of a member. */
 export type KnownBoot = {
   readonly id: NodeId;

@@ -33,6 +33,7 @@ export type GrpcServerOptions = {
   readonly waiting?: (text: string) => void;
   /** The maximum concurrent connections per endpoint. Defaults to 2048. */
   readonly connectionsMax?: number;
+  /** How long a new connection may take to send the HTTP/2 preface. Defaults to 5000 ms. */
   readonly greetingMs?: number;
   /** Called when an incoming connection is rejected. */
   readonly refused?: (address: string, reason: string) => void;

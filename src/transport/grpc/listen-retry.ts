@@ -9,7 +9,8 @@ const pauseMs = 100;
 const outgoingMaxMs = 65_000;
 
 const outgoing =
-  'an outgoing connection on this machine is using the port; configure a port below 32768, ' + 'outside the ephemeral range';
+  'an outgoing connection on this machine is using the port; configure a port below 32768, ' +
+  'outside the ephemeral range';
 
 const problems: Readonly<Record<string, string>> = {
   EADDRINUSE: 'the port is in use; stop the other program, or change the port in the configuration',
@@ -50,7 +51,8 @@ export async function listenPatiently(
       const reason = isOutgoing ? outgoing : portReason(problem);
       throw new StartupError(`cannot listen on ${address}: ${reason}`);
     }
-    if (isOutgoing && !isTold) waiting(`waiting for ${address}: an outgoing connection is using the port`);
+    if (isOutgoing && !isTold)
+      waiting(`waiting for ${address}: an outgoing connection is using the port`);
     isTold ||= isOutgoing;
     await wait(pauseMs);
   }

@@ -31,7 +31,7 @@ export class Door {
     this.#server.maxConnections = options.connectionsMax;
     this.#server.on('drop', data => {
       const limit = `the limit of ${options.connectionsMax} connections is reached`;
-      options.refused(data?.remoteAddress ?? 'somebody', limit);
+      options.refused(data?.remoteAddress ?? 'unknown address', limit);
     });
   }
 
@@ -59,7 +59,7 @@ export class Door {
 
   #receive(socket: Socket): void {
     const { greetingMs, refused, admit } = this.#options;
-    const address = socket.remoteAddress ?? 'somebody';
+    const address = socket.remoteAddress ?? 'unknown address';
     const turnAway = (reason: string): void => {
       forget();
       socket.destroy();

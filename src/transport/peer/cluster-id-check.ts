@@ -51,7 +51,9 @@ export function admitEnvelope(
   demandSameCluster(cluster(), envelope);
   if (envelope.to !== self) {
     const sender = inQuotes(envelope.from);
-    throw new MalformedMessage(`${sender} addressed its message to another server; check the configured ports`);
+    throw new MalformedMessage(
+      `${sender} addressed its message to another server; check the configured ports`,
+    );
   }
   return envelope;
 }

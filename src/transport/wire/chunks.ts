@@ -91,11 +91,15 @@ export class Assembly {
 
   #check({ length }: Uint8Array, offset: number, totalBytes: number): void {
     if (totalBytes > wholeMaxBytes) {
-      throw new MalformedMessage(`a chunked payload of ${totalBytes} bytes exceeds the limit of ${wholeMaxBytes}`);
+      throw new MalformedMessage(
+        `a chunked payload of ${totalBytes} bytes exceeds the limit of ${wholeMaxBytes}`,
+      );
     }
     const leastBytes = Math.max(1, Math.min(pieceMinBytes, totalBytes - offset));
     if (length < leastBytes || length > pieceMaxBytes || offset + length > totalBytes) {
-      throw new MalformedMessage(`invalid chunk size: ${length} bytes at offset ${offset} of ${totalBytes}`);
+      throw new MalformedMessage(
+        `invalid chunk size: ${length} bytes at offset ${offset} of ${totalBytes}`,
+      );
     }
     if (this.#room.usedBytes + length > this.#room.maxBytes) {
       // The sender retries from the first chunk, so release the memory for other senders.

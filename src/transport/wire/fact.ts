@@ -288,7 +288,8 @@ const readers: FieldReaders<Draft> = {
   },
   [tagOf(32, 'bytes')]: (value, fact) => {
     const sizeBytes = value.count();
-    if (sizeBytes > noteMaxBytes) throw new MalformedMessage(`fact.note has ${sizeBytes} bytes; the limit is ${noteMaxBytes}`);
+    if (sizeBytes > noteMaxBytes)
+      throw new MalformedMessage(`fact.note has ${sizeBytes} bytes; the limit is ${noteMaxBytes}`);
     fact.note = value.latin1(sizeBytes);
   },
   [tagOf(33, 'count')]: (value, fact) => {

@@ -172,7 +172,8 @@ function readEntries({ pullId, entries, piece }: WirePullBatch, assembly: Assemb
 
 function readRefused(wire: WireRefused): PullRefused {
   const reason = reasons.get(wire.reason);
-  if (reason === undefined) throw new MalformedMessage(`unknown pull refusal reason ${wire.reason}`);
+  if (reason === undefined)
+    throw new MalformedMessage(`unknown pull refusal reason ${wire.reason}`);
   return {
     type: 'pullRefused',
     pullId: count(wire.pullId, 'pullId'),

@@ -49,7 +49,9 @@ export function readTransferHeader(header: WireHeader, knownBytes: number): Tran
   const sizeBytes = count<number>(header.sizeBytes, 'size_bytes');
   const { offset } = header;
   if ((offset !== 0 && offset !== knownBytes) || offset > sizeBytes) {
-    throw new MalformedMessage(`offset is ${offset}, expected 0 or ${knownBytes} and at most ${sizeBytes}`);
+    throw new MalformedMessage(
+      `offset is ${offset}, expected 0 or ${knownBytes} and at most ${sizeBytes}`,
+    );
   }
   return { position, sizeBytes, offset };
 }
@@ -88,7 +90,8 @@ export function readTransferredBatch(
   const batch = present(wire, 'batch');
   const firstSeq = count<number>(batch.firstSeq, 'first_seq');
   const objects = count<number>(batch.count, 'count');
-  if (firstSeq === 0 || objects === 0) throw new MalformedMessage('first_seq and count of a journal batch must be at least 1');
+  if (firstSeq === 0 || objects === 0)
+    throw new MalformedMessage('first_seq and count of a journal batch must be at least 1');
   const data = piece === null ? batch.data : assembly.take(String(firstSeq), batch.data, piece);
   if (data === undefined) return undefined;
   return {

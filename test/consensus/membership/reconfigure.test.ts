@@ -150,7 +150,11 @@ test('a membership change that would lose the majority is refused with a reason'
   );
   t.is(outcomeOf(change(server, 2502, remove('n0'), remove('n1'), remove('n2')))?.type, 'refused');
   t.is(outcomeOf(change(server, 2503, put('n9', 'n1:1')))?.type, 'refused', 'n1 has the address');
-  t.is(outcomeOf(change(server, 2504, remove('n9')))?.type, 'membersAccepted', 'n9 is not a member');
+  t.is(
+    outcomeOf(change(server, 2504, remove('n9')))?.type,
+    'membersAccepted',
+    'n9 is not a member',
+  );
   t.deepEqual(votersOf(server), ['n0', 'n1', 'n2']);
 });
 

@@ -210,7 +210,7 @@ test('a server with a rolled-back data directory halts before it votes', t => {
     { incarnation: 1, sequence: 99 },
   ]) {
     const effects = hear(replica({ term: 1 }), 10, candidate, fact('n0', { ...newer, term: 2 }));
-    t.regex(ofType(effects, 'halt')[0]?.reason ?? '', /put back from an older copy/);
+    t.regex(ofType(effects, 'halt')[0]?.reason ?? '', /restored from an older copy/);
     t.deepEqual(ofType(effects, 'persistVote'), []);
   }
   const another = fact('n0', { incarnation: 9, directoryId: directoryOf('another') });

@@ -38,7 +38,8 @@ function following(terms: readonly number[], leaderTerm: number): Replica {
   } as const;
   receive(server, 11, answer, leader);
   receive(server, 12, { type: 'updatePositionReply' }, leader);
-  if (server.pulling.stream?.source !== 'n1') throw new Error('expected n0 to pull from the leader');
+  if (server.pulling.stream?.source !== 'n1')
+    throw new Error('expected n0 to pull from the leader');
   return server;
 }
 

@@ -46,12 +46,12 @@ test('after a turn that was broken off nothing is done any more, and nobody can 
   });
   // It asserts that only what was applied is cut off.
   const impossible: Event = { type: 'compacted', baseIndex: 99 as never };
-  t.throws(() => host.dispatch(impossible), { message: /only what a snapshot holds/ });
+  t.throws(() => host.dispatch(impossible), { message: /only applied entries may be compacted/ });
   const before = turns;
   host.dispatch({ type: 'tick' });
   t.is(turns, before);
   t.true(host.isStopped);
-  t.throws(() => timers.at(-1)?.(), { message: /only what a snapshot holds/ });
+  t.throws(() => timers.at(-1)?.(), { message: /only applied entries may be compacted/ });
 });
 
 test('the stamp of a leader that slept before its election is the time of the wall', t => {

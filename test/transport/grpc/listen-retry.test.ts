@@ -49,7 +49,10 @@ test('listening times out and suggests a lower port if an outgoing connection ke
       outgoingMs: 0,
       waiting: () => undefined,
     }),
-    { name: 'StartupError', message: /an outgoing connection .* has the port; choose one below/ },
+    {
+      name: 'StartupError',
+      message: /an outgoing connection .* is using the port; configure a port below/,
+    },
   );
 });
 

@@ -37,7 +37,7 @@ test('reassembly allocates memory for received bytes, not for the announced size
 
 test('a chunk must start a new payload or continue the current one', t => {
   const assembly = new Assembly(roomOf());
-  const refused = { name: 'MalformedMessage', message: /does not follow what came before/ };
+  const refused = { name: 'MalformedMessage', message: /does not follow the previous chunk/ };
   t.throws(() => assembly.take('a', second.bytes, second.piece), refused);
   assembly.take('a', first.bytes, first.piece);
   t.throws(() => assembly.take('b', second.bytes, second.piece), refused);
@@ -56,11 +56,11 @@ test('chunks with an invalid size, offset or total are rejected', t => {
   const assembly = new Assembly(roomOf());
   const take = (length: number, offset: number, totalBytes: number) => () =>
     assembly.take('a', Buffer.alloc(length), { offset, totalBytes });
-  t.throws(take(0, 0, 0), { message: /^a part of 0 bytes/ });
-  t.throws(take(1, 0, 1_000_000), { message: /^a part of 1 bytes/ });
-  t.throws(take(pieceMaxBytes + 1, 0, 1_000_000), { message: /^a part of 262145 bytes/ });
-  t.throws(take(20_000, 0, 19_999), { message: /^a part of 20000 bytes/ });
-  t.throws(take(20_000, 0, wholeMaxBytes + 1), { message: /are more than 33554432/ });
+  t.throws(take(0, 0, 0), { message: /^invalid chunk size: 0 bytes/ });
+  t.throws(take(1, 0, 1_000_000), { message: /^invalid chunk size: 1 bytes/ });
+  t.throws(take(pieceMaxBytes + 1, 0, 1_000_000), { message: /^invalid chunk size: 262145 bytes/ });
+  t.throws(take(20_000, 0, 19_999), { message: /^invalid chunk size: 20000 bytes/ });
+  t.throws(take(20_000, 0, wholeMaxBytes + 1), { message: /exceeds the limit of 33554432/ });
   t.throws(take(20_000, 0.5, 40_000), { message: /piece.offset/ });
   t.throws(take(20_000, 0, 2 ** 60), { message: /piece.totalBytes/ });
 });
