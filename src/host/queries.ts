@@ -32,7 +32,7 @@ export type QueryReply<Name extends QueryName> =
 
 /** Thrown when a result depends on an entry that is in flight or lost. The client retries. */
 class Undecided extends Error {
-  override readonly name = 'Undecided';
+  override readonly name = 'UndecidedError';
 }
 
 type QueryContext = HostContext & {

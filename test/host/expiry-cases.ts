@@ -22,7 +22,7 @@ import {
 import { makeLeader, replica } from '../consensus/fixtures.ts';
 import type { Case } from '../fixtures/cases.ts';
 
-/** A leader on its own clock, whose entries are committed when the test says so. */
+/** A leader with a manual clock. Its entries stay pending until `commit` is called. */
 class Leader {
   readonly replica = replica({ terms: [1] });
   readonly state: ReplicatedState;
@@ -58,7 +58,7 @@ class Leader {
       turnOfTheOthers: () => Promise.resolve(),
       slice: () => () => false,
     };
-    // The host's own timers are not what is tested here.
+    // Disable the host's timers, so that only expiry timers are counted.
     this.#host = new Host(this.replica, {
       clock,
       timers: { ...timers, after: () => () => undefined },
@@ -93,7 +93,7 @@ class Leader {
     this.#requests.propose(commands.map(encodeCommand), () => undefined);
   }
 
-  /** All that waits is committed and applied, in one slice. */
+  /** Commits and applies all pending entries in one slice. */
   commit(): void {
     const entries = this.#waiting;
     this.#waiting = [];
@@ -128,7 +128,7 @@ function open(leader: Leader): number {
   leader.propose({ type: 'openSession', nonce: 'n' });
   leader.commit();
   const session = leader.state.appliedIndex;
-  // What its file says, if that is news.
+  // Commit the tick that replicates the configured limits, if there is one.
   leader.commit();
   return session;
 }
@@ -146,7 +146,7 @@ export const expiryCases: readonly Case[] = [
     },
   },
   {
-    title: 'where nothing ends, there is neither a tick nor a timer',
+    title: 'the leader sets no timer and proposes no tick when nothing can expire',
     play: () => {
       const leader = new Leader();
       const session = open(leader);
@@ -158,16 +158,16 @@ export const expiryCases: readonly Case[] = [
     },
   },
   {
-    title: 'there is one timer, for the next thing that is due, and a tick when it is',
+    title: 'the leader keeps one timer for the next expiry and proposes a tick when it fires',
     play: () => {
       const leader = new Leader({ ageMs: 4000 });
       const session = open(leader);
-      assert.equal(leader.ticks.length, 1, 'how much is kept');
+      assert.equal(leader.ticks.length, 1, 'one tick replicates the history limits');
       for (let turn = 0; turn < 10; turn += 1) {
         leader.propose(set(session, 'd'));
         leader.commit();
       }
-      assert.equal(leader.timersSet, 1, 'what ends later moves no timer');
+      assert.equal(leader.timersSet, 1, 'later deadlines do not reset the timer');
       leader.pass(4999);
       leader.commit();
       assert.equal(leader.ticks.length, 1);
@@ -180,7 +180,7 @@ export const expiryCases: readonly Case[] = [
     },
   },
   {
-    title: 'the leader ticks on as long as something is due, one tick at a time',
+    title: 'the leader proposes ticks one at a time until nothing is due',
     play: () => {
       const leader = new Leader({ ageMs: 4000, duePerEntryMax: 40 });
       const session = open(leader);
@@ -191,13 +191,13 @@ export const expiryCases: readonly Case[] = [
         leader.commit();
         assert.equal(leader.oldestRevision, oldest);
       }
-      assert.equal(leader.ticks.length, 4, 'how much is kept, and three that forget');
+      assert.equal(leader.ticks.length, 4, 'one tick sets the limits, and three compact history');
       leader.commit();
       assert.equal(leader.ticks.length, 4);
     },
   },
   {
-    title: 'a leader tells the log how much room its file gives to idempotency keys, once',
+    title: 'the leader replicates its configured idempotency size limit once',
     play: () => {
       const idempotencyMaxBytes = 2 * 1024 * 1024;
       const leader = new Leader({ idempotencyMaxBytes });
@@ -209,7 +209,7 @@ export const expiryCases: readonly Case[] = [
     },
   },
   {
-    title: 'who leads no more has no timer',
+    title: 'the expiry timer is cancelled when the leader steps down',
     play: () => {
       const leader = new Leader({ ageMs: 1000 });
       const session = open(leader);

@@ -3,9 +3,9 @@ import { journalSlot } from '../../src/machines/journal/machine.ts';
 import { createReplicatedState } from '../../src/machines/runtime/replicated-state.ts';
 
 /**
- * A log that begins behind objects which no archive holds: others are asked for those objects and no
- * more, up to the entry before the next ones. Were that one counted as archived as well, a damaged
- * part of the log might go with it, and its objects would be nowhere.
+ * Checks that a journal gap covers exactly the lost entries and ends one log index before the next
+ * journal entry. If that index counted as archived too, compaction could discard the only copy of
+ * its journal entries.
  */
 export function checkGap(): string | undefined {
   const state = createReplicatedState();
@@ -25,5 +25,5 @@ export function checkGap(): string | undefined {
   ].map(gap => JSON.stringify(gap));
   return found.join() === right.join()
     ? undefined
-    : `gaps are ${found.join()}, not ${right.join()}`;
+    : `the gaps are ${found.join()}, expected ${right.join()}`;
 }

@@ -30,9 +30,9 @@ import { inOrder, openArchive } from '../storage/archive-damage.ts';
 import { SimulatedDisk } from '../storage/simulated-disk.ts';
 
 /*
- * Goal: whatever is posted, cut, archived, restarted and damaged, a reader is given every object
- * with its own number, or is told that it cannot be.
- * Method: random lives of one server's log, state and archive, beside a list of what was posted.
+ * Randomized test of journal reads. Each run applies random appends, compactions, restarts and
+ * corruption to one server, and compares reads with a list of the appended entries. A read must
+ * return every entry with its original sequence number, or fail explicitly.
  */
 
 const timers = {
@@ -41,13 +41,13 @@ const timers = {
   slice: () => () => true,
 };
 
-/** One server, as far as posted objects go. */
+/** The log, state and journal archive of one server, on a simulated disk. */
 export class PostedObjects {
   readonly disk = new SimulatedDisk();
   readonly log = new MemoryStore({ persisted: () => undefined, failed: () => undefined });
   state = createReplicatedState();
   archive: JournalArchive;
-  /** What was posted: object number n stands at place n - 1. */
+  /** The reference model: sequence number n is at index n - 1. */
   readonly posted: string[] = [];
   readonly #snapshots: { readonly records: readonly Uint8Array[]; readonly index: number }[] = [];
   #sequence = 0;
@@ -77,7 +77,7 @@ export class PostedObjects {
     this.#append(this.#transact(this.#posting(count)));
   }
 
-  /** Several callers share an entry; each may post several times, and one of them nothing. */
+  /** Appends one log entry with several transactions, each with zero or more batches. */
   postTogether(counts: readonly (readonly number[])[]): void {
     const items = counts.map(batches => {
       this.#sequence += 1;
@@ -94,7 +94,7 @@ export class PostedObjects {
     return [appendOf(objects, `batch ${first}`)];
   }
 
-  /** A batch that the log holds twice, and that counts once. */
+  /** Appends a duplicate of the last request, which the session deduplicates. */
   repeat(): void {
     if (this.#sequence > 0) {
       this.#append(this.#transact([appendOf(['{"repeated":true}'], 'repeated')]));
@@ -107,7 +107,7 @@ export class PostedObjects {
     this.#append(this.#transact([{ op: 'keys.delete', ...range, wantsPrevious: false }]));
   }
 
-  /** A snapshot, and what follows it: as the compactor does it. */
+  /** Takes a snapshot, then archives and compacts as the Compactor does. */
   async save(): Promise<void> {
     const index = this.state.appliedIndex;
     this.#snapshots.push({ records: [...captureState(this.state)], index });
@@ -117,7 +117,7 @@ export class PostedObjects {
     if (older >= this.log.firstIndex) this.log.compact(older);
   }
 
-  /** A snapshot, then a crash before anything goes to the archive; and the log before it is lost. */
+  /** Takes a snapshot, loses the log before it without archiving, and restarts. */
   async loseUnarchived(): Promise<void> {
     const index = this.state.appliedIndex;
     this.#snapshots.push({ records: [...captureState(this.state)], index });
@@ -126,12 +126,12 @@ export class PostedObjects {
     await this.restart();
   }
 
-  /** A part of the log is damaged: it goes, if snapshot and archive hold it. */
+  /** Compacts the log as the scrubber does to discard a corrupt segment. */
   dropLogBefore(index: number): Promise<boolean> {
     return this.#compactor().dropBefore(index as LogIndex);
   }
 
-  /** All that a server does behind a snapshot. */
+  /** Takes a snapshot and runs the real Compactor. */
   compactAfterSnapshot(): Promise<void> {
     const compactor = this.#compactor();
     const index = this.state.appliedIndex as LogIndex;
@@ -155,15 +155,15 @@ export class PostedObjects {
     });
   }
 
-  /** What others have of it, as one batch. */
+  /** Returns a range of entries as one batch, as a peer would supply it. */
   batchOf({ firstSeq, lastSeq }: SeqRange, index: number): ArchivedBatch {
     const data = Buffer.from(`[${this.posted.slice(firstSeq - 1, lastSeq).join()}]`);
     return { index, term: 1, wallMs: 1, firstSeq, count: lastSeq - firstSeq + 1, data };
   }
 
   /**
-   * Begins with the newest snapshot and applies the log behind it. Directories from before
-   * version 0.2 do not know what their archive held.
+   * Loads the newest snapshot and replays the log. With `knowsArchive` false, it simulates a 0.1
+   * data directory, which does not record the expected contents of the archive.
    */
   async restart(knowsArchive = true): Promise<void> {
     this.archive = await (knowsArchive
@@ -180,24 +180,26 @@ export class PostedObjects {
     }
   }
 
-  /** What is wrong with a page, if anything is; refused is not wrong when something was damaged. */
+  /**
+   * Compares a page with the model and describes any mismatch. Corruption excuses a failed read.
+   */
   async judgePage(from: number, limit: number, isDamaged: boolean): Promise<string | undefined> {
     const what = `page of ${limit} from ${from}`;
     try {
       const entries = await this.page(from, limit);
-      // No rule drops anything here.
+      // Retention is disabled, so the journal always starts at 1.
       const place = from - 1;
       const expected = this.posted.slice(place, place + limit);
       const found = entries.map(({ data }) => Buffer.from(data).toString());
       const isRight =
         JSON.stringify(found) === JSON.stringify(expected) &&
         entries.every(({ seq }, offset) => seq === place + 1 + offset);
-      return isRight ? undefined : `${what}: ${found.slice(0, 3).join()}, not ${expected[0]}`;
+      return isRight ? undefined : `${what}: got ${found.slice(0, 3).join()}, expected ${expected[0]}`;
     } catch (error) {
       if (!(error instanceof UnreadableObjects)) throw error;
       return isDamaged
         ? undefined
-        : `${what}: refused, although nothing is damaged: ${error.message}`;
+        : `${what}: the read failed although nothing is corrupt: ${error.message}`;
     }
   }
 
@@ -239,7 +241,7 @@ const appendOf = (objects: readonly string[], batchId: string): Operation => {
   return { op: 'journal.append', batchId, count: objects.length, data };
 };
 
-/** Reads everything while somebody else goes on; what was there at its beginning must come. */
+/** Reads the journal from `from` to its current end, calling `betweenBatches` after each batch. */
 export async function readDuring(
   server: PostedObjects,
   from: number,
@@ -253,18 +255,18 @@ export async function readDuring(
   return found;
 }
 
-/** The first thing that is wrong in so many random lives. */
+/** Runs the scenario with seeds 1 to `seeds` and returns the first failure. */
 export async function checkJournalReading(lives: number): Promise<string | undefined> {
   for (let life = 1; life <= lives; life += 1) {
     const wrong = await live(new Random(life)).catch((error: Error) => error.message);
-    if (wrong !== undefined) return `life ${life}: ${wrong}`;
+    if (wrong !== undefined) return `seed ${life}: ${wrong}`;
   }
   return undefined;
 }
 
 async function live(random: Random): Promise<string | undefined> {
   const server = await PostedObjects.create();
-  // Some post seldom: then the archive ends far before the log begins.
+  // With a low append rate, the archive ends long before the log starts.
   const postRate = random.pick([0.1, 0.5, 0.9]);
   const step = async (): Promise<void> => {
     if (random.chance(0.05)) await server.save();
@@ -288,7 +290,7 @@ async function live(random: Random): Promise<string | undefined> {
   );
 }
 
-/** The newest objects are read from the log while it goes to the archive. */
+/** Reads the newest entries from the log while they are being archived and compacted. */
 async function readWhileCut(random: Random, server: PostedObjects): Promise<string | undefined> {
   const from = server.posted.length + 1;
   for (let count = 0; count < 30; count += 1) {
@@ -301,10 +303,10 @@ async function readWhileCut(random: Random, server: PostedObjects): Promise<stri
     else server.post(2);
   };
   const found = (await readDuring(server, from, meanwhile)).join();
-  return found === expected ? undefined : `read ${found} while the log was cut, not ${expected}`;
+  return found === expected ? undefined : `read ${found} during compaction, expected ${expected}`;
 }
 
-/** A damaged part of the log goes only if nothing goes with it. */
+/** Checks that discarding a corrupt log segment loses no journal entries. */
 async function dropDamaged(random: Random, server: PostedObjects): Promise<string | undefined> {
   const { length } = server.posted;
   if (random.chance(0.5)) await server.save();
@@ -314,7 +316,7 @@ async function dropDamaged(random: Random, server: PostedObjects): Promise<strin
   return server.judgePage(1, length + 1, false);
 }
 
-/** What the log lost before it was archived is known, refused meanwhile, and comes from others. */
+/** Checks that entries lost before archiving are detected and can be restored from a peer. */
 async function fillHole(random: Random, server: PostedObjects): Promise<string | undefined> {
   await server.loseUnarchived();
   for (let count = 0; count < 5; count += 1) {
@@ -326,7 +328,7 @@ async function fillHole(random: Random, server: PostedObjects): Promise<string |
     const batch = server.batchOf(gap, gap.throughIndex);
     await server.archive.extend(gap, inOrder([batch]));
   }
-  if (gapBeforeLog(server.sources) !== undefined) return 'a hole is there that was filled';
+  if (gapBeforeLog(server.sources) !== undefined) return 'the gap is still reported after it was filled';
   server.post(2);
   await server.save();
   const { length } = server.posted;

@@ -6,7 +6,7 @@ import type { Case } from '../fixtures/cases.ts';
 
 const leaseMs = 500;
 
-/** What a read that takes so long rests on, or why it is refused, at a leader that is cut off. */
+/** Runs a lease read on a partitioned leader. Returns its consistency or the rejection reason. */
 function outcomeOfRead(takesMs: number): string | undefined {
   let nowMs = 0;
   let outcome: string | undefined;
@@ -33,7 +33,7 @@ function outcomeOfRead(takesMs: number): string | undefined {
   return outcome;
 }
 
-/** Histories do not show this: a read that began within the lease is linearizable at its start. */
+/** A linearizability checker cannot catch this: the read is linearizable at its start. */
 export const leaseReadCases: readonly Case[] = [
   {
     title: 'a read that outlasts its lease is answered only if a quorum confirms the leader',

@@ -7,7 +7,7 @@ import { createReplicatedState } from '../../src/machines/runtime/replicated-sta
 import type { Case } from '../fixtures/cases.ts';
 import { alone, only } from '../fixtures/commands.ts';
 
-/** A leader that understands level 3, of a cluster that may use level 1, and what it raises. */
+/** Creates a fake leader that supports level 3 in a cluster at level 1, and records its raises. */
 function leader(levels: Readonly<Record<string, number>>) {
   const state = createReplicatedState();
   const world = { role: 'leader', levels, isBusy: false, commit: { term: 2, index: 0 } };
@@ -55,7 +55,7 @@ function leader(levels: Readonly<Record<string, number>>) {
   return {
     ...{ context, state, world, raised },
     advance: () => advance(),
-    /** What was proposed is committed here. */
+    /** Commits and applies the proposed raises. */
     apply(): void {
       state.level = Math.max(state.level, ...raised);
       for (const tell of applied.splice(0)) tell();
@@ -76,7 +76,7 @@ const put: Operation = {
 
 export const levelCases: readonly Case[] = [
   {
-    title: 'the level is raised to what all members understand, and not beyond it',
+    title: 'the feature level is raised to the highest level that all members support',
     play: () => {
       const { advance, apply, wait, world, raised } = leader({ n0: 3, n1: 2, n2: 1 });
       advance();
@@ -93,7 +93,7 @@ export const levelCases: readonly Case[] = [
     },
   },
   {
-    title: 'a cluster that only begins does not wait for members that were never heard of',
+    title: 'a new cluster raises its feature level without waiting for members that have not reported',
     play: () => {
       const { advance, apply, state, world, raised } = leader({ n0: 3, n1: 2, n2: 0 });
       advance();
@@ -106,7 +106,7 @@ export const levelCases: readonly Case[] = [
     },
   },
   {
-    title: 'a leader that has yet to apply its log does not take the cluster for one that begins',
+    title: 'a leader that is still replaying its log does not treat the cluster as new',
     play: () => {
       const { advance, state, world, raised } = leader({ n0: 3, n1: 3, n2: 0 });
       state.appliedIndex = 1;
@@ -118,7 +118,7 @@ export const levelCases: readonly Case[] = [
     },
   },
   {
-    title: 'the level is proposed once as long as nobody knows what becomes of it',
+    title: 'a feature level raise is not proposed again while it is in flight',
     play: () => {
       const { advance, apply, raised } = leader({ n0: 3, n1: 2, n2: 2 });
       advance();
@@ -129,7 +129,7 @@ export const levelCases: readonly Case[] = [
     },
   },
   {
-    title: 'a leader that takes no proposals is asked for the level again',
+    title: 'a rejected feature level raise is retried',
     play: () => {
       const { advance, wait, world, raised } = leader({ n0: 3, n1: 2, n2: 2 });
       world.isBusy = true;
@@ -140,7 +140,7 @@ export const levelCases: readonly Case[] = [
     },
   },
   {
-    title: 'who does not lead raises no level',
+    title: 'a follower does not raise the feature level',
     play: () => {
       const { advance, wait, world, raised } = leader({ n0: 3, n1: 3, n2: 3 });
       world.role = 'follower';
@@ -150,7 +150,7 @@ export const levelCases: readonly Case[] = [
     },
   },
   {
-    title: 'what is beyond the level is not let into the log, and whoever is too old is named',
+    title: 'commands above the feature level are rejected, naming the outdated members',
     play: () => {
       const { context, state } = leader({ n0: 3, n1: 3, n2: 0 });
       state.level = 0;

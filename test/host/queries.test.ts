@@ -10,7 +10,7 @@ import { alone, only } from '../fixtures/commands.ts';
 
 const byQuorum = { consistency: 'quorum', maxStalenessMs: 0, minIndex: 0 } as const;
 
-/** The log has granted lease 1, and nobody has ended it. */
+/** Returns a state in which lease 1 is granted and has not ended. */
 function withLease(): ReplicatedState {
   const state = createReplicatedState();
   const commands = [
@@ -24,7 +24,7 @@ function withLease(): ReplicatedState {
   return state;
 }
 
-/** Asks a leader to keep lease 1 alive; its own count says that the lease is over. */
+/** Sends a keep-alive for lease 1 to a leader whose lease manager considers it expired. */
 async function keepAlive({
   state,
   endsAt,
@@ -55,11 +55,11 @@ async function keepAlive({
   return 'refused' in reply ? reply.refused.reason : reply.answer;
 }
 
-test('nobody is told that a lease is over before the log has ended it', async t => {
+test('a keep-alive reports a lease as expired only after the expiry is applied', async t => {
   const state = withLease();
-  // Its end waits to be proposed, or this server has just been deposed and counts no more.
+  // The expiry is not proposed yet, or this server has just lost leadership.
   t.is(await keepAlive({ state, endsAt: undefined }), 'notLeader');
-  // The entry of its end was lost with this leader; or another one, that renews it, came before.
+  // The expiry entry was lost in a leader change, or a renewal was applied before it.
   t.is(await keepAlive({ state, endsAt: 9, isApplied: false }), 'notLeader');
   t.is(await keepAlive({ state, endsAt: 9 }), 'notLeader');
   const ended = { leases: [{ lease: 1, ttlMs: 0 }] };

@@ -15,7 +15,7 @@ import { PostedObjects } from '../host/journal-runs.ts';
 
 type Call = Parameters<ClientToServerHandlers['Backup']>[0];
 
-/** A server as far as a backup goes: n0 leads. */
+/** Creates the minimal server context that the backup handler needs. The leader is n0. */
 function contextOf(id: string, server: PostedObjects): ServerContext {
   const requests = {
     confirmLeadership: (tell: (answer: unknown) => void) =>
@@ -35,7 +35,7 @@ function contextOf(id: string, server: PostedObjects): ServerContext {
   return context as never;
 }
 
-/** The same history at each. */
+/** Creates servers with identical journals. */
 async function servers(count: number): Promise<PostedObjects[]> {
   const all = await Promise.all(Array.from({ length: count }, () => PostedObjects.create()));
   for (const server of all) {
@@ -81,17 +81,17 @@ async function backupOf(directory: ServerDirectory): Promise<string[]> {
   );
 }
 
-test('objects that the leader cannot read come from another server', async t => {
+test('a backup fetches journal entries that the leader cannot read from another server', async t => {
   const all = await servers(3);
   const [leader, second] = all;
   const [, middle = ''] = leader?.archiveFiles ?? [];
   leader?.disk.remove(middle);
-  // The second one has them, and lacks others.
+  // The second server has those entries but is missing later ones.
   second?.disk.remove(second.archiveFiles.at(-1) ?? '');
   t.deepEqual(await backupOf(await cluster(t, all)), leader?.posted);
 });
 
-test('objects that no server can read make the backup fail, with a sentence', async t => {
+test('a backup fails, naming the range, if no server can read some journal entries', async t => {
   const all = await servers(3);
   for (const server of all) server.disk.remove(server.archiveFiles[1] ?? '');
   const error = await t.throwsAsync(async () => backupOf(await cluster(t, all)), {
@@ -103,7 +103,7 @@ test('objects that no server can read make the backup fail, with a sentence', as
   );
 });
 
-test('a piece that gets lost is noticed, and what follows comes from another server', async t => {
+test('a backup detects a lost chunk and continues from another server', async t => {
   const all = await servers(2);
   let pieces = 0;
   const lose = (id: string, call: Call): void => {
@@ -117,7 +117,7 @@ test('a piece that gets lost is noticed, and what follows comes from another ser
   t.deepEqual(await backupOf(await cluster(t, all, lose)), all[0]?.posted);
 });
 
-test('a leader that goes while it sends the state ends the backup, with a sentence', async t => {
+test('a backup fails if the leader disconnects while sending the state', async t => {
   const all = await servers(2);
   const breakOff = (_: string, call: Call): void => {
     const write = call.write.bind(call);
@@ -131,7 +131,7 @@ test('a leader that goes while it sends the state ends the backup, with a senten
   });
 });
 
-test('a range that cannot be is refused, and one that is not applied here does not wait for ever', async t => {
+test('Backup rejects an invalid range and a range that the server has not applied', async t => {
   const [server] = await servers(1);
   const refusalOf = (range: object): string | undefined => {
     let refused: string | undefined;
@@ -156,6 +156,6 @@ test('a range that cannot be is refused, and one that is not applied here does n
   }
   t.is(
     refusalOf({ ...sound, appliedIndex: 1e9 }),
-    'REFUSAL_OVERLOADED: entry 1000000000 is not applied here yet',
+    'REFUSAL_OVERLOADED: entry 1000000000 is not applied on this server yet',
   );
 });

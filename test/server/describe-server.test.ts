@@ -2,7 +2,7 @@ import test from 'ava';
 import { describeServer } from '../../src/server/rpc/describe-server.ts';
 import type { DescribeServerReply } from '../../src/transport/generated/gossipraft/DescribeServerReply.ts';
 
-/** A server of which nothing is known but whether it leads. */
+/** Creates a DescribeServer handler on a fake server with a manual role and timers. */
 function server() {
   const view = { role: 'follower', term: 4, config: undefined };
   const elected = new Set<() => void>();
@@ -30,22 +30,22 @@ function server() {
   };
 }
 
-test('a server that is asked whether it leads waits for its election, as long as it may', t => {
+test('DescribeServer waits up to leadsWithinMs for the server to become leader', t => {
   const { view, elected, timers, replies, ask } = server();
   ask(0);
   t.deepEqual(replies, [undefined]);
 
   ask(500);
   for (const run of timers) run();
-  t.deepEqual(replies, [undefined, undefined], 'the time is over');
+  t.deepEqual(replies, [undefined, undefined], 'the wait timed out');
 
   ask(500);
   t.is(replies.length, 2);
   view.role = 'leader';
   for (const run of elected) run();
   t.deepEqual(replies, [undefined, undefined, 4]);
-  t.is(elected.size + timers.size, 0, 'nothing is left');
+  t.is(elected.size + timers.size, 0, 'no listeners or timers remain');
 
   ask(500);
-  t.is(replies.length, 4, 'a leader says so at once');
+  t.is(replies.length, 4, 'a leader replies immediately');
 });

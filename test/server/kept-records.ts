@@ -17,7 +17,7 @@ import { TextRecords } from '../../src/server/mirrors/text-mirror.ts';
 
 const before = 'NO-OP 1\nSET name1 Jaggu 1\n';
 
-/** A folder in which a server has kept records, readable by everybody as they once were. */
+/** A directory with an existing, world-readable logs.txt. */
 class OldRecords {
   readonly root = mkdtempSync(join(tmpdir(), 'gossip-raft-records-'));
   readonly folder = join(this.root, 'logs_node_0');
@@ -36,7 +36,7 @@ class OldRecords {
     return readFileSync(join(this.folder, name), 'utf8');
   }
 
-  /** The names of what was kept aside. */
+  /** Opens and closes a text mirror. Returns the names of the files that it preserved. */
   startAndStop(isNew: boolean, lineCount = 0): string {
     const kept: string[] = [];
     const records = new TextRecords({
@@ -63,7 +63,7 @@ type Check = {
 
 export const recordChecks: readonly Check[] = [
   {
-    what: 'a start with an empty data directory keeps the old lines aside',
+    what: 'starting with an empty data directory preserves logs.txt as logs.before.txt',
     find: records => [
       records.startAndStop(true),
       records.read('logs.before.txt'),
@@ -72,7 +72,7 @@ export const recordChecks: readonly Check[] = [
     is: ['logs.before.txt', before, ''],
   },
   {
-    what: 'what was kept aside is never written over',
+    what: 'a preserved text log is never overwritten',
     find: records => {
       records.startAndStop(true);
       records.write('logs.txt', 'NO-OP 7\n');
@@ -85,7 +85,7 @@ export const recordChecks: readonly Check[] = [
     is: ['logs.before.2.txt', '', before],
   },
   {
-    what: 'a log that has become too long to be read is kept, and begun anew behind it',
+    what: 'an oversized logs.txt is rotated at startup',
     find: records => {
       truncateSync(join(records.folder, 'logs.txt'), 600 * mebibyte);
       return [
@@ -97,12 +97,12 @@ export const recordChecks: readonly Check[] = [
     is: ['', 'SNAPSHOT 7 1\n', 600 * mebibyte],
   },
   {
-    what: 'a start with the old directory writes what is applied anew anew, and keeps nothing',
+    what: 'a normal restart truncates logs.txt to the entries that will not be replayed',
     find: records => [records.startAndStop(false, 1), records.read('logs.txt')],
     is: ['', 'NO-OP 1\n'],
   },
   {
-    what: 'nobody else may read the records',
+    what: 'the text mirror files are readable only by their owner',
     find: records => {
       records.startAndStop(true);
       records.startAndStop(false);
@@ -114,7 +114,7 @@ export const recordChecks: readonly Check[] = [
   },
 ];
 
-/** What the check finds, in a folder of its own. */
+/** Runs a check in a temporary directory and returns its actual value. */
 export function findIn({ find }: Check): unknown {
   const records = new OldRecords();
   try {

@@ -8,7 +8,7 @@ import { pieceMaxBytes, wholeMaxBytes } from '../../src/transport/wire/chunks.ts
 const part = Buffer.alloc(pieceMaxBytes);
 const partsOfWhole = wholeMaxBytes / pieceMaxBytes;
 
-/** A stream of puts to a leader: what it was answered. */
+/** Returns a function that opens PutEntries streams to one leader and records their replies. */
 function openers() {
   const cluster = { clusterId: 'an-id', clusterName: 'test' };
   const context = { cluster: () => cluster, host: { view: () => ({ role: 'leader' }) } };
@@ -33,9 +33,9 @@ function openers() {
   };
 }
 
-test('parts for which there is no room are refused for now, not as something unknown', t => {
+test('PutEntries rejects chunks as overloaded while the reassembly memory is full', t => {
   const open = openers();
-  // All but the last part of each, and then as many as the room still takes.
+  // Four clients nearly fill the memory by sending all but their last chunk.
   const others = [1, 2, 3, 4].map(open);
   for (const { send } of others) {
     for (let place = 0; place < partsOfWhole - 1; place += 1) send(place);
@@ -45,13 +45,13 @@ test('parts for which there is no room are refused for now, not as something unk
   t.is(late.replies.length, 1);
   t.is(late.replies[0]?.refused?.reason, 'REFUSAL_OVERLOADED');
   late.send(0);
-  t.is(late.replies.length, 1, 'what it had sent has left its room to the others');
+  t.is(late.replies.length, 1, 'the rejected request has released its memory');
   others[0]?.leave();
   for (let place = 1; place < 5; place += 1) late.send(place);
-  t.is(late.replies.length, 1, 'there is room when others have gone');
+  t.is(late.replies.length, 1, 'a closed stream has released its memory');
 });
 
-test('who sends a part and then nothing more leaves its room to others', async t => {
+test('PutEntries ends a stream that stops sending chunks in the middle of a request', async t => {
   const context = { host: { view: () => ({ role: 'leader' }) } };
   const call = Object.assign(new EventEmitter(), { sendMetadata: () => undefined });
   const ended = new Promise<void>(resolve => Object.assign(call, { end: resolve }));

@@ -10,7 +10,7 @@ import { bootReplica } from '../../src/server/lifecycle/boot-replica.ts';
 import { loadState } from '../../src/server/snapshot/load-state.ts';
 import { openServerStorage } from '../../src/storage/server-storage.ts';
 
-test('servers of different backups found no cluster together', async t => {
+test('servers restored from different backups cannot bootstrap a cluster together', async t => {
   const root = mkdtempSync(join(tmpdir(), 'gossip-raft-origin-'));
   t.teardown(() => rmSync(root, { recursive: true, force: true }));
   const file = join(root, 'cluster.json');

@@ -18,7 +18,7 @@ import { PullAnswers } from '../../src/transport/peer/pull-replies.ts';
 import { at, entriesOf, fact, messageOf } from '../consensus/fixtures.ts';
 import { alone, only, putKey } from '../fixtures/commands.ts';
 
-/** A stream whose other side takes nothing until it is told to. */
+/** A fake stream whose client reads nothing until `drain` is called. */
 class SlowStream extends EventEmitter {
   readonly request: unknown;
   readonly written: object[] = [];
@@ -36,7 +36,7 @@ class SlowStream extends EventEmitter {
     if (taken !== undefined) this.#taken.push(taken);
   }
 
-  /** As many messages as are there now. */
+  /** Completes all writes made so far. */
   take(): void {
     const taken = this.#taken;
     this.#taken = [];
@@ -48,7 +48,7 @@ class SlowStream extends EventEmitter {
   }
 }
 
-test('a client that does not read its answers costs a bounded amount of memory', t => {
+test('AckStream disconnects a client that does not read, to bound memory', t => {
   const call = new SlowStream();
   const options = { intervalMs: 1000, isBusy: () => false };
   const acks = new AckStream(call as never, options);
@@ -70,7 +70,7 @@ test('a client that does not read its answers costs a bounded amount of memory',
   });
 });
 
-test('while something waits for its commit, a leader says that it is there', async t => {
+test('AckStream sends keep-alives only while a commit is pending', async t => {
   const call = new SlowStream();
   let isBusy = false;
   const acks = new AckStream(call as never, { intervalMs: 5, isBusy: () => isBusy });
@@ -83,14 +83,14 @@ test('while something waits for its commit, a leader says that it is there', asy
   t.true(call.written.length > 1);
 });
 
-test('a stream that breaks while it is waited for is not told as one that takes nothing', async t => {
+test('a blocked write fails with the stream error, not with a timeout', async t => {
   const call = Object.assign(new EventEmitter(), { cancelled: false, write: () => false });
   const written = write(call as never, {});
   call.emit('error', new Error('the connection is gone'));
   await t.throwsAsync(written, { message: 'the connection is gone' });
 });
 
-test('who takes something now and then is slow; who takes nothing is given up', async t => {
+test('a blocked write times out only if the client makes no progress', async t => {
   const call = Object.assign(new EventEmitter(), {
     cancelled: false,
     writableLength: 16,
@@ -118,7 +118,7 @@ function setKeys(state: ReplicatedState, count: number): void {
   }
 }
 
-test('a watcher that does not read is told no more, and of everything once it does', t => {
+test('a watch pauses while the client does not read, then delivers every change', t => {
   const state = createReplicatedState();
   const range = { start: utf8BytesOf('k'), end: utf8BytesOf('l') };
   const wanted = { ...range, puts: true, deletes: true, withPrevious: false };
@@ -148,7 +148,7 @@ test('a watcher that does not read is told no more, and of everything once it do
   call.emit('close');
 });
 
-test('a puller that does not read is handed a little, and nothing of a stream that is over', t => {
+test('a pull stream buffers little for a slow follower and drops batches of a superseded pull', t => {
   const call = new SlowStream();
   const answers = new PullAnswers(call as never);
   const { envelope } = messageOf({ type: 'updatePosition', isOneWay: false }, [fact('n1')]);
@@ -175,11 +175,11 @@ test('a puller that does not read is handed a little, and nothing of a stream th
   t.is(batches.length, 6);
   for (let index = 8; index <= 100; index += 1) send(2, index);
   for (let turn = 0; turn < 500; turn += 1) call.take();
-  // What did not fit is lost, and the puller begins anew.
+  // Batches beyond the buffer limit are dropped. The follower then starts a new pull.
   t.true(call.written.length < 6 + 4 * 34);
 });
 
-test('of many large answers only a few are made before their client takes them, none too late', async t => {
+test('Queries encodes large responses only as the client reads, and drops expired ones', async t => {
   const state = createReplicatedState();
   setKeys(state, 10);
   const view = { nowMs: 0, wallMs: 0, leaseRemainingMs: () => undefined } as never;
@@ -201,8 +201,8 @@ test('of many large answers only a few are made before their client takes them, 
     for (let turn = 0; turn < 50; turn += 1) await new Promise(resolve => setImmediate(resolve));
   };
   await turns();
-  // Each is some MiB.
-  t.true(call.written.length <= 5, `${call.written.length} made`);
+  // Each response is several MiB.
+  t.true(call.written.length <= 5, `${call.written.length} responses were encoded`);
   for (let times = 0; times < 20; times += 1) {
     call.take();
     await turns();

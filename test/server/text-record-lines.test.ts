@@ -12,7 +12,7 @@ const add = (sequence: number, key: string): Command =>
   alone({ session: 1, sequence, ackedBelow: 0 }, only(addTo(key)));
 const setText = alone({ session: 1, sequence: 2, ackedBelow: 0 }, only(putKey('t', 'x')));
 
-/** Three callers in one entry. */
+/** Three requests batched in one entry. */
 const shared: Command = {
   type: 'transact',
   session: 1,
@@ -24,7 +24,7 @@ const shared: Command = {
   })),
 };
 
-test('the log for people tells what had its effect before, what could not be done, and what shares an entry', t => {
+test('logs.txt marks duplicate requests, rejected requests and requests that share an entry', t => {
   const root = mkdtempSync(join(tmpdir(), 'gossip-raft-'));
   t.teardown(() => rmSync(root, { recursive: true }));
   const records = new TextRecords({
@@ -33,7 +33,7 @@ test('the log for people tells what had its effect before, what could not be don
     standing: () => ({ term: 1 as Term, commitIndex: 0 as LogIndex, vote: undefined }),
     lineCount: 0,
     isNew: true,
-    onKept: () => t.fail('there was nothing'),
+    onKept: () => t.fail('there is no old log to preserve'),
     onFailure: error => t.fail(error.message),
   });
   const state = createReplicatedState();
@@ -65,7 +65,7 @@ test('the log for people tells what had its effect before, what could not be don
   ]);
 });
 
-test('records that cannot be written any more do not keep a server from stopping', t => {
+test('closing the text mirror reports a write failure once and does not throw', t => {
   const root = mkdtempSync(join(tmpdir(), 'gossip-raft-'));
   const failures: string[] = [];
   const records = new TextRecords({
@@ -74,7 +74,7 @@ test('records that cannot be written any more do not keep a server from stopping
     standing: () => ({ term: 1 as Term, commitIndex: 0 as LogIndex, vote: undefined }),
     lineCount: 0,
     isNew: true,
-    onKept: () => t.fail('there was nothing'),
+    onKept: () => t.fail('there is no old log to preserve'),
     onFailure: ({ message }) => failures.push(message),
   });
   records.skippedTo(7, 1);
@@ -85,7 +85,7 @@ test('records that cannot be written any more do not keep a server from stopping
   t.regex(failures[0] ?? '', /ENOENT/);
 });
 
-test('servers whose names have the same digits keep their records apart', t => {
+test('servers whose IDs have the same digits get separate text mirror directories', t => {
   const root = mkdtempSync(join(tmpdir(), 'gossip-raft-'));
   t.teardown(() => rmSync(root, { recursive: true }));
   const servers = ['rome1', 'oslo1', 'n2'];
@@ -93,7 +93,7 @@ test('servers whose names have the same digits keep their records apart', t => {
     const records = new TextRecords({
       ...{ self: self as NodeId, root, servers, lineCount: 0, isNew: true },
       standing: () => ({ term: 1 as Term, commitIndex: 0 as LogIndex, vote: undefined }),
-      onKept: () => t.fail('there was nothing'),
+      onKept: () => t.fail('there is no old log to preserve'),
       onFailure: error => t.fail(error.message),
     });
     records.close();

@@ -40,7 +40,7 @@ type Page = { readonly entries: JournalEntry[]; bytes: number; readonly limit: n
  * numbers do not line up. Continuing would skip or misnumber entries. Another server may have them.
  */
 export class UnreadableObjects extends Error {
-  override readonly name = 'UnreadableObjects';
+  override readonly name = 'UnreadableJournalError';
   /** Sequence number of the first unreadable entry. */
   readonly seq: number;
 
@@ -142,7 +142,7 @@ async function* batchesAt(sources: JournalSources, next: number): AsyncGenerator
 
 /** Thrown when the log is compacted during a read. The missing data is then in the archive. */
 export class LogCut extends Error {
-  override readonly name = 'LogCut';
+  override readonly name = 'LogCompactedError';
 }
 
 /** Yields the journal batches up to log index `throughIndex` that are not archived yet. */

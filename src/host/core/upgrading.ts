@@ -6,7 +6,7 @@ import type { HostRefusal } from './rejection.ts';
 
 /** Thrown for requests that arrive while the cluster is being upgraded from version 0.1. */
 export class Upgrading extends Error {
-  override readonly name = 'Upgrading';
+  override readonly name = 'UpgradingError';
 }
 
 /** Explains why an upgrade is blocking reads and writes, or returns undefined if none is. */

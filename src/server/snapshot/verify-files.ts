@@ -8,7 +8,7 @@ import type { WriteAheadLog } from '../../storage/log/write-ahead-log.ts';
 import type { Metadata } from '../../storage/metadata/metadata.ts';
 import { readSnapshot, snapshotPaths } from '../../storage/snapshot/snapshot-file.ts';
 
-/** A pass takes no longer, however much there is to read. */
+/** Maximum duration of a scrub. The read rate is raised if necessary to meet it. */
 const passMaxSeconds = 20 * 60 * 60;
 
 export type CheckedFiles = {
@@ -19,15 +19,15 @@ export type CheckedFiles = {
 };
 
 export type FoundDamage =
-  /** The archive knows itself what it lacks now. */
+  /** Needs no path, because the archive tracks its own missing ranges. */
   | { readonly type: 'archive'; readonly text: string }
   | { readonly type: 'log'; readonly damage: LogDamage }
   | { readonly type: 'snapshot'; readonly path: string; readonly text: string }
   | { readonly type: 'metadata'; readonly path: string; readonly text: string };
 
 /**
- * Reads all files of a server once, and reports what is damaged: so many bytes a second, or as many
- * more as it takes to be through within a day.
+ * Reads every data file once and yields any corruption found. Reads are throttled to
+ * `bytesPerSecond`, or faster if the pass would otherwise exceed `passMaxSeconds`.
  */
 export async function* checkFiles(
   files: CheckedFiles,
@@ -44,13 +44,13 @@ export async function* checkFiles(
   if (why !== undefined) {
     yield { type: 'metadata', path: join(directory, 'metadata.json'), text: why };
   }
-  // Before the log: what is damaged of it may go if they hold it.
+  // Check snapshots first: a corrupt log segment may be discarded only if they are intact.
   for (const path of snapshots) {
     const text = await damageIn(readSnapshot(fileSystem, path, () => undefined));
     if (text !== undefined) yield { type: 'snapshot', path, text };
   }
   for await (const damage of log.findDamage(fileSystem)) yield { type: 'log', damage };
-  // The oldest may be dropped meanwhile.
+  // Iterate over a copy, because retention may drop files during the pass.
   for (const file of [...archive.files]) {
     const text = await damageIn(readToEnd(archive.readFile(file, fileSystem)));
     if (text !== undefined) yield { type: 'archive', text };
@@ -74,7 +74,7 @@ async function readToEnd(items: AsyncIterable<unknown>): Promise<void> {
   while ((await iterator.next()).done !== true);
 }
 
-/** A newer one may have taken its place meanwhile. */
+/** Returns the corruption message of a read, if any. A file deleted since listing is ignored. */
 const damageIn = (reading: Promise<unknown>): Promise<string | undefined> =>
   reading.then(
     () => undefined,

@@ -15,7 +15,7 @@ import { happen, makeLeader, ofType, replica } from '../../consensus/fixtures.ts
 import type { Case } from '../../fixtures/cases.ts';
 
 const minute = 60_000;
-/** With the answer of a transaction that does nothing. */
+/** Size of an idempotency record that holds the result of an empty transaction. */
 const useBytes = bytesPerUse + 3;
 type Transact = Extract<Command, { type: 'transact' }>;
 
@@ -28,7 +28,7 @@ const put = (sequence: number, key: string | undefined, session: number): Transa
 
 export const admissionCases: readonly Case[] = [
   {
-    title: 'a leader without room turns away new keys alone, and only as long as it must',
+    title: 'a full idempotency store rejects only new keys, and only until a record can be evicted',
     play: () => {
       const server = replica();
       const limits = { promisedMs: minute, lifetimeMs: 10 * minute, maxBytes: 2 * useBytes };
@@ -61,7 +61,7 @@ export const admissionCases: readonly Case[] = [
         idempotencyBytes: 2 * useBytes,
         idempotencyWindowMs: 10 * minute,
       });
-      // Log time goes on although nobody writes.
+      // Log time advances even without writes.
       nowMs += minute - 1;
       assert.deepEqual(refused(), [1, 3]);
       nowMs += 1;
@@ -72,7 +72,7 @@ export const admissionCases: readonly Case[] = [
   },
   {
     title:
-      'newer commands wait while their level is raised, and are refused while a member is too old',
+      'commands above the feature level are retryable during a raise, and rejected while a member is outdated',
     play: () => {
       const state = createReplicatedState();
       let old: readonly string[] = ['n2'];

@@ -7,7 +7,7 @@ import { MemoryStore } from '../../../src/storage/log/memory-store.ts';
 import { entriesOf } from '../../consensus/fixtures.ts';
 import { until } from '../../fixtures/until.ts';
 
-/** Longer than the loop goes on without letting others have their turn. */
+/** Longer than one time slice of the apply loop. */
 const busyMs = 8;
 
 function spin(): void {
@@ -30,7 +30,7 @@ const logOf = (count: number): MemoryStore => {
   return log;
 };
 
-test('others have their turn between two slices, however much there is to apply', async t => {
+test('the apply loop yields to the event loop between time slices', async t => {
   const order: string[] = [];
   const listener = {
     applied: ({ index }: { index: number }) => {
@@ -43,11 +43,11 @@ test('others have their turn between two slices, however much there is to apply'
   };
   const loop = new ApplyLoop(createReplicatedState(), logOf(4), processTimers, listener);
   loop.applyUpTo(4 as LogIndex);
-  await until('all is applied', () => order.filter(item => item === 'turn').length === 4);
+  await until('all entries are applied', () => order.filter(item => item === 'turn').length === 4);
   t.deepEqual(order, ['1', 'turn', '2', 'turn', '3', 'turn', '4', 'turn']);
 });
 
-test('a snapshot that comes between two slices is not applied over', async t => {
+test('the apply loop skips entries covered by a snapshot installed between two slices', async t => {
   const applied: number[] = [];
   const loop: ApplyLoop = new ApplyLoop(createReplicatedState(), logOf(6), processTimers, {
     failed: unexpected,
@@ -61,11 +61,11 @@ test('a snapshot that comes between two slices is not applied over', async t => 
     },
   });
   loop.applyUpTo(6 as LogIndex);
-  await until('all is applied', () => loop.state.appliedIndex === 6);
+  await until('all entries are applied', () => loop.state.appliedIndex === 6);
   t.deepEqual(applied, [1, 2, 5, 6]);
 });
 
-test('a loop that is stopped applies nothing more', async t => {
+test('the apply loop applies no entries after stop', async t => {
   const applied: number[] = [];
   let stopped: Promise<void> | undefined;
   const loop: ApplyLoop = new ApplyLoop(createReplicatedState(), logOf(6), processTimers, {
@@ -79,12 +79,12 @@ test('a loop that is stopped applies nothing more', async t => {
     },
   });
   loop.applyUpTo(6 as LogIndex);
-  await until('it was told to stop', () => stopped !== undefined);
+  await until('stop is called', () => stopped !== undefined);
   await stopped;
   t.deepEqual(applied, [1, 2]);
 });
 
-test('what is committed in the moment in which the loop ends is applied', async t => {
+test('an entry committed just as the apply loop exits is still applied', async t => {
   const loop: ApplyLoop = new ApplyLoop(createReplicatedState(), logOf(2), processTimers, {
     failed: unexpected,
     applied: () => undefined,
@@ -97,7 +97,7 @@ test('what is committed in the moment in which the loop ends is applied', async 
   t.is(loop.state.appliedIndex, 2);
 });
 
-test('a reading that a truncation far behind has made vain is made again', async t => {
+test('the apply loop retries a log read that returned nothing', async t => {
   const log = logOf(3);
   let vainCount = 2;
   const read = log.read.bind(log);
@@ -108,6 +108,6 @@ test('a reading that a truncation far behind has made vain is made again', async
   const listener = { failed: unexpected, applied: () => undefined, advanced: () => undefined };
   const loop = new ApplyLoop(createReplicatedState(), log, processTimers, listener);
   loop.applyUpTo(3 as LogIndex);
-  await until('all is applied', () => loop.state.appliedIndex === 3);
+  await until('all entries are applied', () => loop.state.appliedIndex === 3);
   t.true(vainCount < 0);
 });

@@ -3,7 +3,7 @@ import type { Event, MonotonicMs, WallMs } from '../../../src/consensus/state/ty
 import { Host } from '../../../src/host/core/host.ts';
 import { makeLeader, replica } from '../../consensus/fixtures.ts';
 
-/** A host whose clocks and timers the test holds. */
+/** Creates a host with manual clocks and timers. */
 function hosted(server = replica({ terms: [1] })) {
   const times = { nowMs: 1000, wallMs: 5_000_000 };
   const timers: (() => void)[] = [];
@@ -24,27 +24,27 @@ function hosted(server = replica({ terms: [1] })) {
   return { host, times, timers };
 }
 
-test('what happens before the start is handled by it, in its order', t => {
+test('the host queues events until it is started', t => {
   const server = replica({ terms: [1] });
   makeLeader(server, 900);
   const { host } = hosted(server);
   const payload = new Uint8Array(1);
   host.dispatch({ type: 'propose', proposals: [{ id: 7, payload }], wallMs: 1 as WallMs });
   host.dispatch({ type: 'read', id: 8 });
-  t.is(server.log.lastIndex, 2 as never, 'its effects would be lost');
+  t.is(server.log.lastIndex, 2 as never, 'the proposal must not be handled before start');
   const kinds: string[] = [];
   host.start(effects => kinds.push(...effects.map(({ type }) => type)));
   t.is(server.log.lastIndex, 3 as never);
   t.true(kinds.includes('append'));
 });
 
-test('after a turn that was broken off nothing is done any more, and nobody can overlook it', t => {
+test('the host stops after a step throws, and rethrows the error from a timer', t => {
   const { host, timers } = hosted();
   let turns = 0;
   host.start(() => {
     turns += 1;
   });
-  // It asserts that only what was applied is cut off.
+  // Compacting unapplied entries fails an assertion in the core.
   const impossible: Event = { type: 'compacted', baseIndex: 99 as never };
   t.throws(() => host.dispatch(impossible), { message: /only applied entries may be compacted/ });
   const before = turns;
@@ -54,7 +54,7 @@ test('after a turn that was broken off nothing is done any more, and nobody can 
   t.throws(() => timers.at(-1)?.(), { message: /only applied entries may be compacted/ });
 });
 
-test('the stamp of a leader that slept before its election is the time of the wall', t => {
+test('wallNow follows the wall clock after a suspend', t => {
   const { host, times } = hosted();
   host.start(() => undefined);
   times.wallMs += 48 * 60 * 60 * 1000;

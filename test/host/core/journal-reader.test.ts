@@ -3,11 +3,11 @@ import { batchesFrom, UnreadableObjects } from '../../../src/host/core/journal-r
 import { checkGap } from '../gap-check.ts';
 import { checkJournalReading, PostedObjects, readDuring } from '../journal-runs.ts';
 
-test('no answer skips or renumbers an object, whatever is posted, cut, restarted and damaged', async t => {
+test('journal reads never skip or renumber entries under random compaction, restarts and corruption', async t => {
   t.is(await checkJournalReading(60), undefined);
 });
 
-test('a reader whose log is cut under it goes on in the archive', async t => {
+test('a journal read continues in the archive when the log is compacted during it', async t => {
   const server = await PostedObjects.create();
   for (let count = 0; count < 200; count += 1) server.post(2);
   const before = [...server.posted];
@@ -21,7 +21,7 @@ test('a reader whose log is cut under it goes on in the archive', async t => {
   t.true(server.log.firstIndex > 200);
 });
 
-test('without its archive a server refuses old objects, and gives none their numbers', async t => {
+test('a server that lost its archive fails reads of old entries and does not reuse their numbers', async t => {
   const server = await PostedObjects.create();
   for (let round = 0; round < 3; round += 1) {
     for (let count = 0; count < 100; count += 1) server.post(1);
@@ -38,7 +38,7 @@ test('without its archive a server refuses old objects, and gives none their num
   t.deepEqual([last?.seq, Buffer.from(last?.data ?? '').toString()], [301, '{"a":301}']);
 });
 
-test('a file that is gone makes its own objects unreadable, and names the first one', async t => {
+test('a missing archive file affects only its own entries, and the error names the first', async t => {
   const server = await PostedObjects.create();
   for (let round = 0; round < 4; round += 1) {
     for (let count = 0; count < 10; count += 1) server.post(1);
@@ -54,7 +54,7 @@ test('a file that is gone makes its own objects unreadable, and names the first 
   t.is(error?.seq, 11);
 });
 
-test('nothing is dropped while somebody reads', async t => {
+test('retention drops no archive files while a read is in progress', async t => {
   const server = await PostedObjects.create();
   for (let round = 0; round < 3; round += 1) {
     for (let count = 0; count < 10; count += 1) server.post(1);
@@ -71,7 +71,7 @@ test('nothing is dropped while somebody reads', async t => {
   t.is(server.archive.firstSeq, 21);
 });
 
-test('objects that are lost for good count as missing, and keep no log from being cut', async t => {
+test('lost journal entries are recorded as missing and do not block log compaction', async t => {
   const server = await PostedObjects.create();
   for (let count = 0; count < 10; count += 1) server.post(1);
   await server.loseUnarchived();
@@ -85,6 +85,6 @@ test('objects that are lost for good count as missing, and keep no log from bein
   t.is((await server.page(11, 20)).length, 20);
 });
 
-test('what lies before the log and in no archive is known exactly, up to the next object', t => {
+test('findJournalGap returns the exact range missing between the archive and the log', t => {
   t.is(checkGap(), undefined);
 });

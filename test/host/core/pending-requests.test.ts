@@ -2,7 +2,7 @@ import test from 'ava';
 import type { Entry } from '../../../src/consensus/state/types.ts';
 import { Requests } from '../../../src/host/core/pending-requests.ts';
 
-test('who unsubscribes twice takes nobody along who has subscribed since', t => {
+test('unsubscribing twice does not remove a later subscriber of the same session', t => {
   const requests = new Requests({} as never, { after: () => () => undefined });
   const told: string[] = [];
   const subscribe = (name: string) =>

@@ -7,7 +7,7 @@ import { ReadGate } from '../../../src/host/core/read-barrier.ts';
 import type { HostRefusal } from '../../../src/host/core/rejection.ts';
 import { leaseReadCases } from '../lease-read-cases.ts';
 
-/** A follower whose leader tells it of ever more, and that applies nothing: its disk is full. */
+/** A follower that receives heartbeats but applies nothing, as if its disk were full. */
 function stuckFollower() {
   let nowMs = 0;
   const timers: { atMs: number; run: () => void }[] = [];
@@ -39,7 +39,7 @@ function stuckFollower() {
   const pass = (ms: number): void => {
     nowMs += ms;
     for (const timer of [...timers]) if (timer.atMs <= nowMs) timer.run();
-    // Whatever it holds, it hears its leader.
+    // Heartbeats keep arriving although no entries are applied.
     replica.freshness.horizon = { ...replica.freshness.horizon, asOf: nowMs };
   };
   const read = (maxStalenessMs: number, tell: (answer: string | HostRefusal) => void): void =>
@@ -51,33 +51,33 @@ function stuckFollower() {
   return { read, pass, requests, timers };
 }
 
-test('a bounded read is answered within its bound or refused, though what it must show does not come', t => {
+test('a bounded read is rejected within its staleness bound if the entry is never applied', t => {
   const { read, pass, timers } = stuckFollower();
   const answers: (string | HostRefusal)[] = [];
   for (let count = 0; count < 100; count += 1) {
     read(500, answer => answers.push(answer));
     pass(10);
   }
-  t.true(answers.length >= 50, `${answers.length} of 100 are answered after 1 s`);
+  t.true(answers.length >= 50, `only ${answers.length} of 100 reads finished within 1 s`);
   pass(500);
   t.is(answers.length, 100);
   t.true(answers.every(answer => typeof answer !== 'string' && answer.reason === 'tooStale'));
-  t.is(timers.length, 0, 'nothing is kept of them');
+  t.is(timers.length, 0, 'no timers remain');
 });
 
-test('a bounded read with a bound of days waits ten seconds; one of no bound is refused at once', t => {
+test('a bounded read waits at most ten seconds, and a NaN bound is rejected immediately', t => {
   const { read, pass } = stuckFollower();
   const answers: (string | HostRefusal)[] = [];
   read(1e9, answer => answers.push(answer));
   pass(9999);
   t.is(answers.length, 0);
   pass(1);
-  t.like(answers, [{ reason: 'tooStale', detail: 'entry 100 is not applied here yet' }]);
+  t.like(answers, [{ reason: 'tooStale', detail: 'entry 100 is not applied on this server yet' }]);
   read(Number.NaN, answer => answers.push(answer));
   t.like(answers[1], { reason: 'tooStale' });
 });
 
-test('what must be shown is waited for, by so many at a time', t => {
+test('at most 10,000 reads wait for an entry to be applied', t => {
   const { read, requests, timers } = stuckFollower();
   let answered = 0;
   let refused = 0;

@@ -6,7 +6,7 @@ import { entry } from '../../storage/crash-points.ts';
 
 const entryBytes = 100;
 
-/** After how many entries snapshots are made, when each has as many bytes. */
+/** Applies 60 entries and returns the indexes at which snapshots of `sizeBytes` were taken. */
 async function snapshotsOf(lastSizeBytes: number, sizeBytes: number): Promise<number[]> {
   const saved: number[] = [];
   const snapshotter = new Snapshotter({
@@ -35,7 +35,7 @@ async function snapshotsOf(lastSizeBytes: number, sizeBytes: number): Promise<nu
   return saved;
 }
 
-test('a snapshot is made after as much log as the last one had, also when that was made before the start', async t => {
+test('the snapshot interval is at least the size of the last snapshot, even across a restart', async t => {
   t.deepEqual(await snapshotsOf(0, 100), [5, 10, 15, 20, 25, 30, 35, 40, 45, 50, 55, 60]);
   t.deepEqual(await snapshotsOf(0, 20 * entryBytes), [5, 25, 45]);
   t.deepEqual(await snapshotsOf(30 * entryBytes, 10 * entryBytes), [30, 40, 50, 60]);

@@ -28,7 +28,7 @@ const entryOf = (index: number, payload: Uint8Array | undefined): Entries[number
   payload: payload ?? Buffer.of(),
 });
 
-/** A log of which the entries before the first one were cut off. */
+/** Creates a fake log that is compacted up to the first of `entries`. */
 const logOf = (entries: Entries) => ({
   firstIndex: entries[0]?.index ?? 1,
   lastIndex: entries.at(-1)?.index ?? 0,
@@ -45,7 +45,7 @@ function someLog(): OldLog {
   return log;
 }
 
-/** A server of today that has read what an old server has written. */
+/** Loads a snapshot written by version 0.1, and returns the state and the remaining entries. */
 function ofBefore({ entries, snapshots }: OldLog, from = [...snapshots.keys()].at(-1) ?? 0) {
   const builder = new StateBuilder();
   for (const record of snapshots.get(from) ?? []) builder.add(record);
@@ -53,7 +53,7 @@ function ofBefore({ entries, snapshots }: OldLog, from = [...snapshots.keys()].a
   return { state, from, rest: entries.slice(from) };
 }
 
-/** All that a leader of one says, with members that may be too old. */
+/** Creates a fake leader that records its proposals. `outdated` lists the members still on 0.1. */
 function leaderOf(state: ReplicatedState, tooOld: readonly string[]) {
   const proposed: Uint8Array[] = [];
   let advance = (): void => undefined;
@@ -84,7 +84,7 @@ const local = { consistency: 'local', maxStalenessMs: 0, minIndex: 0 } as const;
 
 export const upgradingCases: readonly Case[] = [
   {
-    title: 'an old directory is told by its snapshot, or by the first command behind it',
+    title: 'a 0.1 data directory is detected from its snapshot or from the first command after it',
     play: async () => {
       const log = someLog();
       assert.equal(await isOld(ofBefore(log).state, []), true);
@@ -100,7 +100,7 @@ export const upgradingCases: readonly Case[] = [
     },
   },
   {
-    title: 'until all members can read what is new, nothing is read or written, and they are named',
+    title: 'reads and writes are rejected until all members are upgraded, naming the outdated ones',
     play: async () => {
       const { state } = ofBefore(someLog());
       const { context } = leaderOf(state, ['n1', 'n2']);
@@ -118,7 +118,7 @@ export const upgradingCases: readonly Case[] = [
     },
   },
   {
-    title: 'an old state ends nothing by itself until it is upgraded',
+    title: 'the leader proposes no expiry ticks until a 0.1 state is upgraded',
     play: () => {
       const { state } = ofBefore(someLog());
       const { context, proposed, advance } = leaderOf(state, []);
@@ -136,7 +136,7 @@ export const upgradingCases: readonly Case[] = [
     },
   },
   {
-    title: 'objects that no archive holds are found in the old log',
+    title: 'unarchived journal entries of a 0.1 snapshot are located in the log',
     play: async () => {
       const { entries, snapshots } = someLog();
       for (const from of snapshots.keys()) {

@@ -16,7 +16,7 @@ import { addingJob, alone, only } from '../../fixtures/commands.ts';
 
 type Entry = { readonly term: number; readonly payload: Uint8Array };
 
-/** A leader whose log is committed when it is told to, and what its workers hear. */
+/** Creates a fake leader that commits on demand and records the responses sent to workers. */
 function leader() {
   const state = createReplicatedState();
   const world = { term: 1, role: 'leader', isBusy: false };
@@ -78,7 +78,7 @@ function leader() {
   };
   return {
     ...{ world, log, told, append, commit },
-    /** A client server; what it hears begins with its name. */
+    /** Opens a dispatcher connection. Its responses are recorded with `name` as a prefix. */
     open: (name = ''): Desk =>
       dispatcher.open({
         handed: id => {
@@ -88,7 +88,7 @@ function leader() {
         empty: id => told.push(`${name}${id}: nothing`),
         ended: () => told.push(`${name}ended`),
       }),
-    /** Somebody adds jobs, a command for each. */
+    /** Proposes one add command per payload. */
     add(...payloads: string[]): void {
       const commands = payloads.map(payload => transaction(addingJob(payload)));
       dispatcher.propose(commands.map(encodeCommand), commands, () => undefined);
@@ -98,13 +98,13 @@ function leader() {
         const command = decodeCommand(payload);
         return command.type === 'tick' && command.operations[0]?.op === 'jobs.claim';
       }).length,
-    /** Timers that are due by then run. */
+    /** Runs the timers whose delay is at most `ms`. */
     wait(ms: number): void {
       const due = timers.filter(({ afterMs }) => afterMs <= ms);
       timers = timers.filter(timer => !due.includes(timer));
       for (const { run } of due) run();
     },
-    /** Another one leads meanwhile, and then this one again. */
+    /** Simulates losing leadership and being re-elected in a later term. */
     loseLead(): void {
       deposed();
       world.term += 1;
@@ -118,7 +118,7 @@ const taker = (id: string, max = 1) => ({
 
 export const jobDispatcherCases: readonly Case[] = [
   {
-    title: 'workers that wait cost no entries, and a job is handed out by the round that adds it',
+    title: 'waiting workers add no log entries, and a job is claimed in the batch that adds it',
     play: () => {
       const { open, add, commit, log, told } = leader();
       const desk = open();
@@ -132,7 +132,7 @@ export const jobDispatcherCases: readonly Case[] = [
     },
   },
   {
-    title: 'jobs go to those who have come first, many by one entry',
+    title: 'jobs are assigned in arrival order, with several claims per entry',
     play: () => {
       const { open, add, commit, claims, told } = leader();
       add('1', '2', '3');
@@ -143,11 +143,11 @@ export const jobDispatcherCases: readonly Case[] = [
       desk.want(taker('d'));
       commit();
       assert.deepEqual(told, ['a: 1', 'b: 2', 'c: 3']);
-      assert.equal(claims(), 2, 'the others have gathered while the first was on its way');
+      assert.equal(claims(), 2, 'requests that arrive during the first claim share the second');
     },
   },
   {
-    title: 'while jobs are on their way to somebody, nobody else is promised them',
+    title: 'no second claim is proposed for jobs whose claim is in flight',
     play: () => {
       const { open, add, commit, claims, append, log } = leader();
       add('1');
@@ -164,7 +164,7 @@ export const jobDispatcherCases: readonly Case[] = [
     },
   },
   {
-    title: 'whoever asks again under its id, over another connection, has its place and its jobs',
+    title: 'a request resent over another connection keeps its position and its jobs',
     play: () => {
       const { open, add, commit, told } = leader();
       const first = open('1');
@@ -181,7 +181,7 @@ export const jobDispatcherCases: readonly Case[] = [
     },
   },
   {
-    title: 'whoever waits no longer is told what it has, and nothing before that is known',
+    title: 'a request that stops waiting gets its response only after its claim in flight is applied',
     play: () => {
       const { open, add, commit, told } = leader();
       const desk = open();
@@ -196,7 +196,7 @@ export const jobDispatcherCases: readonly Case[] = [
     },
   },
   {
-    title: 'a new leader says to nobody that it has nothing before it knows what it was given',
+    title: 'a new leader sends no empty response before it has applied earlier claims',
     play: () => {
       const { open, add, commit, told, loseLead, append } = leader();
       open().want(taker('a'));
@@ -215,7 +215,7 @@ export const jobDispatcherCases: readonly Case[] = [
   },
   {
     title:
-      'when a leader takes no proposals, those who wait keep their places and are served later',
+      'requests keep their order and are retried after the leader rejects the proposal',
     play: () => {
       const { open, add, commit, told, wait, world } = leader();
       add('1', '2');
@@ -248,7 +248,7 @@ export const jobDispatcherCases: readonly Case[] = [
     },
   },
   {
-    title: 'who asks a server that leads no more does not lose what the next leader gives',
+    title: 'a request sent to a deposed leader does not release jobs claimed through the next leader',
     play: () => {
       const { open, add, commit, told, loseLead, append, claims } = leader();
       const desk = open();
@@ -269,14 +269,14 @@ export const jobDispatcherCases: readonly Case[] = [
     },
   },
   {
-    title: 'whoever comes back while its jobs go to others gets new ones',
+    title: 'a request that reconnects while its jobs are being released does not receive them',
     play: () => {
       const { open, add, commit, told } = leader();
       const desk = open();
       desk.want(taker('a'));
       add('1');
       desk.close();
-      // What it was given goes back behind this.
+      // Commit the add and the claim. The release stays in flight.
       commit(2);
       const again = open('again ');
       again.want(taker('b'));
@@ -287,7 +287,7 @@ export const jobDispatcherCases: readonly Case[] = [
     },
   },
   {
-    title: 'jobs for somebody who has gone meanwhile go back at once, to where they stood',
+    title: 'jobs claimed for a closed connection are released immediately and keep their order',
     play: () => {
       const { open, add, commit, told } = leader();
       const desk = open();

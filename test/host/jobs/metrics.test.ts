@@ -16,7 +16,7 @@ const add = (count: number): Operation => ({
 });
 const taker = { id: 'c1', worker: 'w', queues: ['mail'], max: 2, leaseMs: undefined };
 
-test('what becomes of jobs is counted, and how fast it does', t => {
+test('JobMeter records counts, rates and latencies, and ignores replayed events', t => {
   const log = new LogOn();
   log.open();
   log.run({ type: 'raiseLevel', level: log.state.limits.knownLevel });
@@ -41,7 +41,7 @@ test('what becomes of jobs is counted, and how fast it does', t => {
   pass(61_000);
   t.deepEqual(meter.activity()[0]?.rates.claimed, { lastSecond: 0, lastMinute: 0 });
 
-  // What a restarted server applies again has happened long ago.
+  // A new meter sees only old events, as during log replay after a restart.
   const later = new JobMeter(log.state, clock);
   later.look();
   t.deepEqual(later.activity(), []);

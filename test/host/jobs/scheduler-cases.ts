@@ -9,7 +9,7 @@ import { LogOn } from '../../machines/runtime/log-on.ts';
 
 const secondMs = 1000;
 
-/** A leader with a clock of its own, whose entries are committed at once. */
+/** Creates a fake leader with a manual clock. Its proposals commit immediately. */
 function leader() {
   const log = new LogOn();
   const world = { nowMs: 1_000_000, role: 'leader' };
@@ -44,11 +44,11 @@ function leader() {
   log.wallMs = world.nowMs;
   log.open();
   log.run({ type: 'raiseLevel', level: 2 });
-  /** An entry was applied; and those that follow from it. */
+  /** Notifies the scheduler of applied entries until it proposes no more. */
   const advance = (): void => {
     let seen = -1;
     for (let count = 0; seen !== log.state.appliedIndex; count += 1) {
-      assert.ok(count < 10, 'one entry follows from the other for ever');
+      assert.ok(count < 10, 'the scheduler proposes entries in an endless loop');
       seen = log.state.appliedIndex;
       advanced();
     }
@@ -61,7 +61,7 @@ function leader() {
       log.do(...operations);
       advance();
     },
-    /** The clock goes on, and timers that are due run. */
+    /** Advances the clock and runs the timers that become due. */
     wait(ms: number): void {
       for (const endMs = world.nowMs + ms; world.nowMs < endMs; ) {
         world.nowMs = Math.min(endMs, ...timers.map(({ atMs }) => atMs));
@@ -92,7 +92,7 @@ const schedule = (
 
 export const schedulerCases: readonly Case[] = [
   {
-    title: 'each slot of a schedule makes one job, and none before its time',
+    title: 'a schedule creates exactly one job per slot, and never early',
     play: () => {
       const { do: run, wait, jobs, slots, advance, world } = leader();
       run(schedule('one'));
@@ -106,7 +106,7 @@ export const schedulerCases: readonly Case[] = [
         slots(),
         [1, 2, 3, 4].map(n => 1_000_000 + n * secondMs),
       );
-      // The clock is set back: what was due stays so.
+      // Slots that have fired must not fire again after the clock is set back.
       world.nowMs -= 2 * secondMs;
       advance();
       wait(2 * secondMs);
@@ -116,7 +116,7 @@ export const schedulerCases: readonly Case[] = [
     },
   },
   {
-    title: 'slots for which nobody led are made up for as it was asked',
+    title: 'slots missed without a leader follow the policy of the schedule: skip, one or all',
     play: () => {
       const counts = (['skip', 'one', 'all'] as const).map(missed => {
         const { do: run, wait, advance, jobs, world } = leader();
@@ -133,7 +133,7 @@ export const schedulerCases: readonly Case[] = [
     },
   },
   {
-    title: 'a schedule whose queue is full holds up no other, and is tried again',
+    title: 'a schedule with a full queue is retried and does not block other schedules',
     play: () => {
       const { do: run, wait, jobs } = leader();
       const none = Object.fromEntries(

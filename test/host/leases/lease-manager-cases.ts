@@ -12,7 +12,7 @@ import {
 import type { Case } from '../../fixtures/cases.ts';
 import { alone, only } from '../../fixtures/commands.ts';
 
-/** A leader of one, whose log applies at once what it proposes, unless it is told not to. */
+/** Creates a fake leader that applies its proposals immediately, unless `defersApply` is set. */
 function leader(startAtMs = 1000) {
   const state = createReplicatedState();
   const world = {
@@ -87,7 +87,7 @@ function leader(startAtMs = 1000) {
       sequence += 1;
       apply(encodeCommand(alone({ session: 1, sequence }, only(...operations))));
     },
-    /** Time passes, and the timers run in time. */
+    /** Advances the clock, running each timer on time. */
     passTo(nowMs: number): void {
       for (;;) {
         const due = [...timers].filter(({ atMs }) => atMs <= nowMs);
@@ -99,7 +99,7 @@ function leader(startAtMs = 1000) {
       }
       world.nowMs = Math.max(world.nowMs, nowMs);
     },
-    /** Time passes, and nothing runs meanwhile. */
+    /** Simulates an event-loop stall: advances the clock first, then runs the overdue timers. */
     standStillTo(nowMs: number): void {
       world.nowMs = nowMs;
       for (const timer of [...timers]) {
@@ -108,7 +108,7 @@ function leader(startAtMs = 1000) {
         timer.run();
       }
     },
-    /** Another entry is applied. */
+    /** Applies an empty entry. */
     advance: () =>
       apply(encodeCommand({ type: 'tick', idempotencyMaxBytes: undefined, operations: [] })),
   };
@@ -120,7 +120,7 @@ const byNumber = (a: number, b: number): number => a - b;
 
 const grant = (ttlMs: number): Operation => ({ op: 'leases.grant', ttlMs });
 
-/** How many deadlines stand in a heap meanwhile, at most. */
+/** Returns the peak size of any deadline heap while `run` executes. */
 function mostDeadlines(run: () => void): number {
   const { add } = DeadlineHeap.prototype;
   let most = 0;
@@ -138,7 +138,7 @@ function mostDeadlines(run: () => void): number {
 
 export const leaseKeeperCases: readonly Case[] = [
   {
-    title: 'a lease ends when its time is over, and not a millisecond before',
+    title: 'a lease expires exactly at its deadline',
     play: () => {
       const { write, passTo, ended } = leader();
       write(grant(500));
@@ -149,7 +149,7 @@ export const leaseKeeperCases: readonly Case[] = [
     },
   },
   {
-    title: 'a lease that is kept alive ends its full time after the request came in',
+    title: 'a keep-alive extends a lease by its full TTL from the arrival of the request',
     play: () => {
       const { write, passTo, ended, keeper } = leader();
       write(grant(500));
@@ -166,7 +166,7 @@ export const leaseKeeperCases: readonly Case[] = [
     },
   },
   {
-    title: 'what is renewed in the log has its full time again',
+    title: 'a renewal through the log restarts the TTL',
     play: () => {
       const { write, passTo, ended } = leader();
       const put = { op: 'keys.put', value: 'v', type: 't', lease: undefined, wantsPrevious: false };
@@ -180,7 +180,7 @@ export const leaseKeeperCases: readonly Case[] = [
     },
   },
   {
-    title: 'a new leader gives every lease its full time',
+    title: 'without checkpoints, a new leader restarts the TTL of every lease',
     play: () => {
       const { write, passTo, world, ended, advance, keeper } = leader();
       write(grant(500));
@@ -190,13 +190,13 @@ export const leaseKeeperCases: readonly Case[] = [
       assert.equal(keeper.remainingMs(1), undefined);
       assert.deepEqual(keeper.keepAlive([1], 1400), [{ lease: 1, ttlMs: 0 }]);
       passTo(5000);
-      assert.deepEqual(ended, [], 'who does not lead ends nothing');
+      assert.deepEqual(ended, [], 'a follower expires no leases');
       world.role = 'leader';
       world.term = 2;
       assert.equal(
         keeper.remainingMs(1),
         undefined,
-        'not before an entry of the own term is applied',
+        'tracking starts only after an entry of the current term is applied',
       );
       advance();
       assert.equal(keeper.remainingMs(1), 500);
@@ -207,7 +207,7 @@ export const leaseKeeperCases: readonly Case[] = [
     },
   },
   {
-    title: 'a leader that was deposed and elected again, unseen, gives every lease its full time',
+    title: 'lease TTLs restart when the term changes even if no step-down was observed',
     play: () => {
       const { write, passTo, world, ended, advance } = leader();
       write(grant(500));
@@ -221,7 +221,7 @@ export const leaseKeeperCases: readonly Case[] = [
     },
   },
   {
-    title: 'a leader that takes no proposals is asked again, until the lease has ended',
+    title: 'a rejected expiry proposal is retried until the lease ends',
     play: () => {
       const { write, passTo, world, ended } = leader();
       write(grant(500));
@@ -234,7 +234,7 @@ export const leaseKeeperCases: readonly Case[] = [
     },
   },
   {
-    title: 'a lease that the log renews while its end is on the way goes on, and ends later',
+    title: 'a lease renewed while its expiry is in flight survives until its new deadline',
     play: () => {
       const { write, passTo, world, heldBack, state } = leader();
       const put = { op: 'keys.put', value: 'v', type: 't', lease: undefined, wantsPrevious: false };
@@ -253,7 +253,7 @@ export const leaseKeeperCases: readonly Case[] = [
     },
   },
   {
-    title: 'deadlines of leases that were revoked are swept out, and the others are kept',
+    title: 'deadlines of revoked leases are removed from the heap, and live ones remain',
     play: () => {
       const { write, passTo, ended } = leader();
       const most = mostDeadlines(() => {
@@ -269,7 +269,7 @@ export const leaseKeeperCases: readonly Case[] = [
     },
   },
   {
-    title: 'a process that stood still may not have heard of the holders: all begin anew',
+    title: 'lease TTLs restart after an event-loop stall',
     play: () => {
       const { write, passTo, standStillTo, ended } = leader();
       write(grant(500));
@@ -282,7 +282,7 @@ export const leaseKeeperCases: readonly Case[] = [
     },
   },
   {
-    title: 'a machine that slept, whose monotonic clock did not count it, ends nothing at once',
+    title: 'lease TTLs restart after a suspend that the monotonic clock did not count',
     play: () => {
       const { write, passTo, world, ended } = leader();
       write(grant(500));
@@ -295,7 +295,7 @@ export const leaseKeeperCases: readonly Case[] = [
     },
   },
   {
-    title: 'whoever keeps a lease alive whose end is proposed comes too late, and is told so',
+    title: 'a keep-alive returns a TTL of 0 once the expiry has been proposed',
     play: () => {
       const { write, passTo, world, ended, keeper, heldBack, state } = leader();
       write(grant(500));
@@ -303,7 +303,7 @@ export const leaseKeeperCases: readonly Case[] = [
       passTo(1500);
       assert.deepEqual(keeper.keepAlive([1], 1500), [{ lease: 1, ttlMs: 0 }]);
       assert.deepEqual(ended, []);
-      assert.equal(keeper.endingAt(1), state.appliedIndex + 1, 'told once this entry is applied');
+      assert.equal(keeper.endingAt(1), state.appliedIndex + 1, 'the expiry is the next entry');
       assert.equal(keeper.isOver(1), false);
       world.holdsBack = false;
       for (const run of heldBack.splice(0)) run();
@@ -313,7 +313,7 @@ export const leaseKeeperCases: readonly Case[] = [
     },
   },
   {
-    title: 'leases of many times to live each end at their own time',
+    title: 'leases with different TTLs each expire at their own deadline',
     play: () => {
       const { write, passTo, ended } = leader();
       const ttlsMs = Array.from({ length: 60 }, (_, place) => 10 * (1 + ((37 * place) % 61)));
@@ -326,7 +326,7 @@ export const leaseKeeperCases: readonly Case[] = [
     },
   },
   {
-    title: 'ten thousand leases that end together are ended a thousand at a time',
+    title: '2,500 leases with the same deadline each expire exactly once',
     play: () => {
       const { write, passTo, ended } = leader();
       for (let count = 0; count < 25; count += 1) {

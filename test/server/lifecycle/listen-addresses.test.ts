@@ -13,7 +13,7 @@ const movedTo = (address: string): Config => ({
   ),
 });
 
-/** Where a server listens that the cluster sends from address to address. */
+/** Returns the open addresses of a fake server, and a function that moves the server. */
 function listening() {
   const open = new Set<string>(['127.0.0.1:1']);
   const grpc = {
@@ -30,7 +30,7 @@ function listening() {
   return { open, send };
 }
 
-test.serial('a server that has moved leaves its old address after a while', async t => {
+test.serial('a moved server closes its old address after 30 seconds', async t => {
   mock.timers.enable({ apis: ['setTimeout'] });
   t.teardown(() => mock.timers.reset());
   const { open, send } = listening();
@@ -40,7 +40,7 @@ test.serial('a server that has moved leaves its old address after a while', asyn
   t.deepEqual([...open], ['127.0.0.1:2']);
 });
 
-test.serial('whoever is sent back before it has left stays there', async t => {
+test.serial('a server moved back within the grace period keeps its original address open', async t => {
   mock.timers.enable({ apis: ['setTimeout'] });
   t.teardown(() => mock.timers.reset());
   const { open, send } = listening();

@@ -3,7 +3,7 @@ import type { Host } from '../../../src/host/core/host.ts';
 import { Requests } from '../../../src/host/core/pending-requests.ts';
 import { leave, silence } from '../../../src/server/lifecycle/shutdown.ts';
 
-test('a leader that is handing over stops at once when all the others stop, too', async t => {
+test('a pending leadership transfer ends immediately when the whole cluster shuts down', async t => {
   const asked: string[] = [];
   const host = {
     view: () => ({ role: 'leader' }),

@@ -6,14 +6,14 @@ import { ClientToServer } from '../../../src/transport/grpc/proto-definitions.ts
 
 type Reply = { readonly refused?: Refused; readonly ended?: Refused };
 
-/** A context in which nothing but the cluster may be looked at before a request is refused. */
+/** Has only the cluster identity, so a handler that uses anything else before rejecting throws. */
 const context = { cluster: () => ({ clusterId: 'an-id', clusterName: 'test' }) };
 const foreign = { clusterId: 'another-id', clusterName: 'test' };
 
-/** Of a message with many queries, the first answer. */
+/** The batched reply of the Queries RPC. */
 type Replies = { readonly replies?: readonly { readonly reply: Reply }[] };
 
-/** Asks it as its kind wants to be asked, and waits for what comes back. */
+/** Calls a unary or streaming handler with a foreign cluster ID and returns its first reply. */
 function ask(name: string): Promise<Reply> {
   const handlers: Readonly<Record<string, unknown>> = clientService(context as never);
   const handle = handlers[name] as (call: unknown, callback?: unknown) => void;
@@ -22,7 +22,7 @@ function ask(name: string): Promise<Reply> {
       request: foreign,
       sendMetadata: () => undefined,
       write: (reply: Reply & Replies) => resolve(reply.replies?.[0]?.reply ?? reply),
-      // What gRPC is given here it takes for metadata.
+      // Ignore the argument: gRPC treats it as metadata, not as a message.
       end: () => undefined,
       writableLength: 0,
     });
@@ -31,7 +31,7 @@ function ask(name: string): Promise<Reply> {
   });
 }
 
-test('whatever is asked, it is refused when another cluster is meant', async t => {
+test('every client RPC rejects a request addressed to another cluster', async t => {
   const names = Object.keys(ClientToServer.service);
   t.true(names.length >= 8);
   for (const name of names) {
@@ -40,7 +40,7 @@ test('whatever is asked, it is refused when another cluster is meant', async t =
   }
 });
 
-test('a stream that its client has ended is ended here, too: it waits for our last word', async t => {
+test('the server ends a bidirectional stream when the client ends its side', async t => {
   const handlers: Readonly<Record<string, unknown>> = clientService(context as never);
   for (const name of ['PutEntries', 'Queries', 'Work']) {
     const call = Object.assign(new EventEmitter(), { sendMetadata: () => undefined });

@@ -13,7 +13,7 @@ function newFolder(t: ExecutionContext): string {
 
 type Told = Readonly<Record<string, { readonly Leader: string | null }>>;
 
-/** What a server with that log writes. */
+/** Writes the decision file for the state of `log` and returns its parsed contents. */
 async function written(path: string, log: ServicesOnLog): Promise<Told> {
   const failed = (error: Error): never => {
     throw error;
@@ -23,10 +23,10 @@ async function written(path: string, log: ServicesOnLog): Promise<Told> {
   return JSON.parse(readFileSync(path, 'utf8'));
 }
 
-test('decisions stand in the file under the same keys, whoever writes it and when', async t => {
+test('decision file keys stay the same after the leader is recorded and after a restart', async t => {
   const path = join(newFolder(t), 'log', 'decisions.json');
   const log = new ServicesOnLog();
-  t.deepEqual(await written(path, log), {}, 'a whole file from the beginning');
+  t.deepEqual(await written(path, log), {}, 'the initial file is valid JSON');
   log.hear(['n0']);
   log.term = 2;
   log.deploy(600);
@@ -34,16 +34,16 @@ test('decisions stand in the file under the same keys, whoever writes it and whe
   const [first] = Object.values(before);
   t.is(Object.keys(before).length, 600);
   t.like(first, { Term: 2, Command: { Type: 'Process' }, Chosen: 'n0', Leader: null });
-  // The new leader tells the log of itself a moment later; another server got a snapshot.
+  // Record the new leader, then reload the state from a snapshot.
   log.hear(['n0'], 'n2');
   log.restart();
   const after = await written(path, log);
   t.deepEqual(Object.keys(after), Object.keys(before));
   t.true(Object.values(after).every(({ Leader }) => Leader === 'n2'));
-  t.deepEqual(readdirSync(join(path, '..')), ['decisions.json'], 'nothing is left behind');
+  t.deepEqual(readdirSync(join(path, '..')), ['decisions.json'], 'no temporary file remains');
 });
 
-test('a folder holds a file for each server, and a file is that file', t => {
+test('decisionPath appends the server name to a directory and leaves a file path unchanged', t => {
   const folder = newFolder(t);
   const file = join(folder, 'all.json');
   writeFileSync(file, '{}');

@@ -3,14 +3,14 @@ import { sentenceFor } from '../../../src/common/events/messages.ts';
 import { serviceEvents } from '../../../src/server/services/service-events.ts';
 import { ServicesOnLog } from '../../fixtures/services-on-log.ts';
 
-/** What people are told of an entry. */
+/** Returns the log messages for the changes that `run` makes. */
 function told(log: ServicesOnLog, run: () => void): readonly string[] {
   const before = log.services;
   run();
   return serviceEvents(before, log.services).map(event => sentenceFor(event).text);
 }
 
-test('the life of a service is told in sentences, each thing once', t => {
+test('each lifecycle event of a service is logged exactly once', t => {
   const log = new ServicesOnLog();
   t.deepEqual(
     told(log, () => log.deploy()),
@@ -36,7 +36,7 @@ test('the life of a service is told in sentences, each thing once', t => {
     told(log, () => log.report('healthy')),
     [],
   );
-  // The one at n0 ends, and has been told of; the one at n1 fails.
+  // The end of the instance on n0 was already logged as a move. The instance on n1 fails.
   t.deepEqual(
     told(log, () => log.report('ended', 'exit code 1\nTypeError')),
     ['ended web on n1: exit code 1'],
@@ -56,7 +56,7 @@ test('the life of a service is told in sentences, each thing once', t => {
   );
 });
 
-test('what is removed has ended when nothing of it runs any more', t => {
+test('instances of a removed service are logged as ended only after they stop', t => {
   const log = new ServicesOnLog();
   log.hear(['n0']);
   log.deploy(2);

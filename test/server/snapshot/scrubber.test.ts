@@ -18,7 +18,7 @@ const byName = (a: string, b: string): number => (a < b ? -1 : 1);
 
 const position = { term: 1 as Term, index: 10 as LogIndex };
 
-/** The files of a server, of every kind, and its keeper; nobody else has anything of them. */
+/** Creates a data directory with every kind of file, and a scrubber whose peer is unreachable. */
 async function filledServer(t: ExecutionContext, isHeldBySnapshot = true) {
   const directory = mkdtempSync(join(tmpdir(), 'gossip-raft-files-'));
   t.teardown(() => rmSync(directory, { recursive: true }));
@@ -61,7 +61,7 @@ async function filledServer(t: ExecutionContext, isHeldBySnapshot = true) {
     sources: { state: createReplicatedState(), log, archive },
     bytesPerSecond: 100_000_000,
     others: () => ['n1' as NodeId],
-    fill: () => Promise.reject(new Error('nobody is there')),
+    fill: () => Promise.reject(new Error('peer unreachable')),
     dropLogBefore: async index => isHeldBySnapshot && (await log.compact(index)) !== undefined,
     say: (_, text) => told.push(text),
   });
@@ -69,7 +69,7 @@ async function filledServer(t: ExecutionContext, isHeldBySnapshot = true) {
   return { directory, keeper, told, log, archive, metadata };
 }
 
-/** What one pass finds, and how long it waits for that: so many bytes it has read. */
+/** Runs one pass at 1,000 bytes per second. Returns the findings and the time spent throttled. */
 async function passOver(files: Parameters<typeof checkFiles>[0]) {
   const found: FoundDamage[] = [];
   let waitedMs = 0;
@@ -87,13 +87,13 @@ function change(directory: string, pattern: RegExp, place = 0): string {
     .sort(byName)[place];
   const path = join(directory, name ?? '');
   const content = readFileSync(path);
-  // Beyond all headers.
+  // This offset lies past the header of every file type.
   content[150] = (content[150] ?? 0) ^ 255;
   writeFileSync(path, content);
   return name ?? '';
 }
 
-test('sound files are read, all of them, and nothing is found', async t => {
+test('a scrub reads all intact files at the configured rate and reports nothing', async t => {
   const server = await filledServer(t);
   t.true(server.log.files.length > 3);
   const startedAt = performance.now();
@@ -104,12 +104,12 @@ test('sound files are read, all of them, and nothing is found', async t => {
   const snapshotBytes = readdirSync(server.directory)
     .filter(name => name.endsWith('.snap'))
     .reduce((sum, name) => sum + readFileSync(join(server.directory, name)).length, 0);
-  // A thousand bytes a second; the last 20 ms are not worth a timer, and reading takes time, too.
+  // Each byte takes 1 ms, including the read itself. Waits under 20 ms are skipped.
   const leastMs = logBytes + snapshotBytes + server.archive.sizeBytes;
   t.true(waitedMs + tookMs > leastMs - 20, `${waitedMs} of ${leastMs} ms`);
 });
 
-test('a file that is dropped while all are read is no damage, and hides none', async t => {
+test('a file dropped during a scrub is not reported and does not hide corruption in others', async t => {
   const server = await filledServer(t);
   const { archive, directory } = server;
   await archive.add(inOrder(batches(21, 10)), 31);
@@ -130,25 +130,25 @@ test('a file that is dropped while all are read is no damage, and hides none', a
   t.deepEqual(archive.damagedFiles, [name]);
 });
 
-test('nothing of the log goes while the snapshot that holds it cannot be read', async t => {
+test('a corrupt log segment is kept while the snapshot that covers it is also corrupt', async t => {
   const { directory, keeper, told } = await filledServer(t);
   const [log, snapshot] = [/\.wal$/, /\.snap$/].map(pattern => change(directory, pattern));
   keeper.start();
-  await until('both are named', () => keeper.damagedFiles.length === 2);
-  await until('it is said', () => told.some(text => text.includes(`${log} is damaged`)));
+  await until('both files are reported', () => keeper.damagedFiles.length === 2);
+  await until('the warning is logged', () => told.some(text => text.includes(`${log} is corrupt`)));
   t.true(readdirSync(directory).includes(log ?? ''));
   t.true(told.some(text => text.includes(`${snapshot}`)));
   const next = { ...position, index: 11 as LogIndex };
   const header = { clusterName: 'cluster', clusterId: undefined, position: next, commandLevel: 1 };
   await writeSnapshot(nodeFileSystem, directory, header, [Buffer.from('thing')]);
-  await until('it is gone', () => !readdirSync(directory).includes(log ?? ''));
+  await until('the segment is deleted', () => !readdirSync(directory).includes(log ?? ''));
 });
 
-test('damage in a file of any kind is found and named while the server runs', async t => {
+test('the scrubber reports corrupt archive, snapshot and log files', async t => {
   const { directory, keeper, told } = await filledServer(t, false);
   const names = [/\.jrn$/, /\.snap$/, /\.wal$/].map(pattern => change(directory, pattern));
   keeper.start();
-  await until('all are named', () => keeper.damagedFiles.length === names.length);
+  await until('all files are reported', () => keeper.damagedFiles.length === names.length);
   t.deepEqual(keeper.damagedFiles.toSorted(byName), names.toSorted(byName));
   for (const name of names)
     t.true(
@@ -158,29 +158,29 @@ test('damage in a file of any kind is found and named while the server runs', as
   t.true(told.some(text => /stop this server and start it again/.test(text)));
 });
 
-test('a damaged part of the log that the snapshot holds is let go of; another one is kept', async t => {
+test('the scrubber discards a corrupt log segment that a snapshot covers', async t => {
   const { directory, keeper, told } = await filledServer(t);
   const name = change(directory, /\.wal$/);
   keeper.start();
-  await until('it is gone', () => !readdirSync(directory).includes(name));
-  await until('it is said', () =>
-    told.some(text => text.includes(`let go of ${directory}/${name}`)),
+  await until('the segment is deleted', () => !readdirSync(directory).includes(name));
+  await until('the deletion is logged', () =>
+    told.some(text => text.includes(`discarded the corrupt log file ${directory}/${name}`)),
   );
   t.deepEqual(keeper.damagedFiles, []);
 });
 
-test('metadata that was changed on the disk is written anew, as the server knows it', async t => {
+test('the scrubber rewrites a corrupt metadata file from memory', async t => {
   const { directory, keeper, told } = await filledServer(t);
   const path = join(directory, 'metadata.json');
   const before = readFileSync(path, 'utf8');
   change(directory, /^metadata\.json$/);
   keeper.start();
-  await until('it is written anew', () => readFileSync(path, 'utf8') === before);
+  await until('the file is rewritten', () => readFileSync(path, 'utf8') === before);
   t.true(told.some(text => text.startsWith(path) && /written anew/.test(text)));
   t.deepEqual(keeper.damagedFiles, []);
 });
 
-test('who stops asks nobody more for what is missing', async t => {
+test('the scrubber starts no further downloads after stop', async t => {
   const asked: string[] = [];
   let breakOff = (): void => undefined;
   const archive = {
@@ -208,7 +208,7 @@ test('who stops asks nobody more for what is missing', async t => {
     fill: (source: string, { firstSeq }: { firstSeq: number }) => {
       asked.push(`${firstSeq} of ${source}`);
       return new Promise((_, reject) => {
-        breakOff = () => reject(new Error('broken off'));
+        breakOff = () => reject(new Error('cancelled'));
         if (asked.length > 1) breakOff();
       });
     },
@@ -216,7 +216,7 @@ test('who stops asks nobody more for what is missing', async t => {
     say: () => undefined,
   } as never);
   keeper.start();
-  await until('somebody is asked', () => asked.length === 1);
+  await until('the first download starts', () => asked.length === 1);
   const stopped = keeper.stop();
   breakOff();
   await stopped;
