@@ -18,8 +18,8 @@ export const recoveryMutants: readonly Mutant[] = [
     ),
     inFile(
       recovery,
-      "assert(replica.role !== 'leader', 'nobody leads with",
-      "assert(true, 'nobody leads with",
+      "assert(replica.role !== 'leader', 'a recovering server",
+      "assert(true, 'a recovering server",
     ),
   ),
   damageMutant(
