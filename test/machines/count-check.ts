@@ -5,7 +5,7 @@ import { PersistentMap } from '../../src/common/collections/persistent-map.ts';
 const names = fc.uniqueArray(fc.string({ maxLength: 3 }), { maxLength: 1500, size: 'max' });
 const bound = fc.string({ maxLength: 3 });
 
-/** A range of a map is counted, and read from both ends, as it would be one by one. */
+/** Checks PersistentMap's range counts and range iteration against a linear scan. */
 export function checkCounts(numRuns: number): string | undefined {
   const property = fc.property(names, names, bound, bound, (first, gone, start, end) => {
     let map = PersistentMap.empty<object>();

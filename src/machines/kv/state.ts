@@ -14,10 +14,10 @@ import {
 import { type Attached, nothingAttached } from './lease-index.ts';
 import type { KeyRecord, Tombstone } from './record.ts';
 
-/** The keys as they are, and their past as far as it is kept. */
+/** The current keys and their retained history. */
 export type KeysState = {
   readonly keys: PersistentMap<KeyRecord>;
-  /** Keys that are gone, as long as a revision can be read at which they were there. */
+  /** Tombstones of deleted keys, retained while a readable revision still contains the key. */
   readonly deleted: PersistentMap<Tombstone>;
   readonly history: History;
   readonly limits: HistoryLimits;
@@ -27,8 +27,8 @@ export type KeysState = {
 };
 
 /**
- * Enough for whoever pages through a list or has lost its connection for a while, and what it takes
- * is small beside a million keys. A leader's file may say otherwise.
+ * The defaults let a client paginate or resume a watch after a short outage, and cost little
+ * compared with a million keys. The leader's configuration can override them.
  */
 export const usualLimits: HistoryLimits = {
   setsMax: 100_000,
@@ -51,7 +51,7 @@ export const keysSlot: Slot<KeysState, 'keys'> = {
 export const newestRevision = ({ history }: KeysState): number => revisionOf(history);
 export const oldestRevision = ({ history }: KeysState): number => oldestOf(history);
 
-/** With no more of the past than from a revision on. */
+/** Compacts the history so that `oldest` is the oldest readable revision. */
 export function compacted(state: KeysState, oldest: number): KeysState {
   if (oldest <= oldestRevision(state)) return state;
   const { history, deletes } = cut(state.history, oldest);
@@ -62,7 +62,7 @@ export function compacted(state: KeysState, oldest: number): KeysState {
   return { ...state, history, deleted: state.deleted.withoutAll(gone) };
 }
 
-/** Without what is beyond its limits. */
+/** Compacts the history if it exceeds its count or size limit. */
 export function trimmed(state: KeysState): KeysState {
   const oldest = cutFor(state.history, state.limits);
   return oldest === undefined ? state : compacted(state, oldest);

@@ -8,7 +8,7 @@ import { isRecord, type KeyRecord } from './record.ts';
 import { isWithin, type KeyRange, rangeOf } from './reserved.ts';
 import { type KeysState, newestRevision, oldestRevision } from './state.ts';
 
-/** Changes that one call looks at: there may be none that the watcher wants. */
+/** Maximum changes scanned per call, which bounds the work even if none matches the filter. */
 const lookedAtMax = 20_000;
 
 type Wants = {
@@ -23,13 +23,13 @@ type WatchedChange = {
   readonly previous: Item | undefined;
 };
 
-/** Changes of keys. A place is a revision: all of it is told, or nothing. */
+/** The change feed for key watches. The cursor is a revision, which is always delivered whole. */
 export const changes = changesOf({
   takes: { start: boundShape, end: boundShape, puts: flag, deletes: flag, withPrevious: flag },
   gives: {
     key: storedKeyShape,
     revision: revisionShape,
-    /** Left out when the key is gone. */
+    /** Omitted if the key was deleted. */
     item: optional(itemShape),
     previous: optional(itemShape),
   },
@@ -55,13 +55,12 @@ export const changes = changesOf({
   },
 });
 
-/** Whoever begins at a revision asks for what has happened in it. */
+/** Throws `QueryRefused` if the changes after `cursor` have been compacted. */
 function demandTold(state: KeysState, place: number): void {
   const oldest = oldestRevision(state);
   if (place >= oldest || place >= newestRevision(state)) return;
   const detail =
-    `what has happened in revision ${place + 1} is no longer kept, only what came after ` +
-    `revision ${oldest}`;
+    `the changes of revision ${place + 1} have been compacted; only changes after revision ` + `${oldest} are available`;
   throw new QueryRefused('forgotten', detail, oldest);
 }
 
@@ -74,7 +73,7 @@ function* wanted(
   for (let place = from; place < end; place += 1) {
     const change = history.changes.get(place);
     if (change === undefined || !isWithin(within, change.key)) continue;
-    // What one transaction has made and removed again nobody has seen.
+    // Skip a key that one transaction both created and deleted: it was never visible.
     if (change.isDelete ? deletes && isRecord(change.before) : puts) yield change;
   }
 }

@@ -4,7 +4,7 @@ import type { Draft, Slot } from '../contract/draft.ts';
 import { Aborted } from '../contract/draft.ts';
 
 /**
- * Something that is kept alive by whoever holds it; what hangs on it goes with it.
+ * A lease that its holder keeps alive. Attached keys and locks are deleted when it ends.
  *
  * The leader tracks its exact deadline, and restarts the TTL whenever this object is replaced. The
  * replicated state holds only an upper bound, from which the next leader continues. So a lease may
@@ -12,14 +12,14 @@ import { Aborted } from '../contract/draft.ts';
  */
 export type Lease = {
   readonly ttlMs: number;
-  /** Made for one thing, and ends with it. Nothing else can be hung on it. */
+  /** A private lease belongs to one key or lock and ends with it. No other key can attach to it. */
   readonly isPrivate: boolean;
-  /** How often the log has renewed it: who proposes its end says which end is meant. */
+  /** Number of renewals in the log. An `expire` operation with an outdated count is ignored. */
   readonly renewals: number;
 };
 
 export type LeasesState = {
-  /** By `leaseKey`. */
+  /** Live leases, keyed by `leaseKey`. */
   readonly granted: PersistentMap<Lease>;
   /** By `leaseKey`: the log time after which no holder relies on the lease. */
   readonly deadlines: PersistentMap<{ readonly atMs: number }>;
@@ -46,10 +46,10 @@ export const leasesSlot: Slot<LeasesState, 'leases'> = {
 
 export const ttlMaxMs = 100 * 365 * 24 * 60 * 60 * 1000;
 export const ttlShape = count({ min: 1, max: ttlMaxMs });
-/** What is left of one; 0 when it is over. */
+/** A remaining TTL. 0 means that the lease has expired. */
 export const remainingShape = count({ max: ttlMaxMs });
 
-/** Numbers of leases as text that sorts as they do. */
+/** Encodes a lease ID as a string that sorts in numeric order. */
 export const leaseKey = (lease: number): string => lease.toString(16).padStart(14, '0');
 export const leaseOfKey = (key: string): number => Number.parseInt(key, 16);
 
@@ -97,7 +97,7 @@ function remove(draft: Draft, sortedKeys: readonly string[]): void {
   });
 }
 
-/** A new lease; its number is greater than those of all before it. */
+/** Grants a lease and returns its ID, which is greater than all earlier IDs. */
 export function grantLease(
   draft: Draft,
   { ttlMs, isPrivate }: { readonly ttlMs: number; readonly isPrivate: boolean },
@@ -107,7 +107,7 @@ export function grantLease(
   return lease;
 }
 
-/** From now on it has its full time again, which may be another one than before. */
+/** Restarts a lease's TTL, optionally with a new duration. Aborts if the lease does not exist. */
 export function renewLease(draft: Draft, lease: number, ttlMs?: number): void {
   const known = leaseOf(draft, lease);
   if (known === undefined) throw new Aborted('leaseNotFound');
@@ -118,7 +118,7 @@ export function renewLease(draft: Draft, lease: number, ttlMs?: number): void {
   put(draft, lease, renewed, renewed.ttlMs < known.ttlMs ? 0 : previousMs);
 }
 
-/** Whatever is to hang on a lease that somebody names asks here whether it may. */
+/** Returns a lease that a client wants to attach to. Aborts if it is missing or private. */
 export function demandLease(draft: Draft, lease: number): Lease {
   const known = leaseOf(draft, lease);
   if (known === undefined) throw new Aborted('leaseNotFound');
@@ -126,21 +126,21 @@ export function demandLease(draft: Draft, lease: number): Lease {
   return known;
 }
 
-/** Ends these leases, and with them all that hangs on them. Tells how many there were. */
+/** Ends the leases and deletes everything attached to them. Returns how many existed. */
 export function endLeases(draft: Draft, leases: readonly number[]): number {
   const { granted } = draft.get(leasesSlot);
   const ending = [...new Set(leases)]
     .filter(lease => granted.has(leaseKey(lease)))
     .sort((a, b) => a - b);
   if (ending.length === 0) return 0;
-  // All of them are over before anybody hears of one: what is freed by the end of a lease must not
-  // be handed to somebody whose own lease ends in the same moment.
+  // Remove all the leases before running any hook. Otherwise a freed lock could pass to a waiter
+  // whose own lease ends in this same operation.
   remove(draft, ending.map(leaseKey));
   for (const lease of ending) draft.endLease(lease);
   return ending.length;
 }
 
-/** Ends those of these leases that were made for a single thing, which is gone: nobody is told. */
+/** Removes the private leases among `leases`, once their key is detached. Runs no hooks. */
 export function endPrivate(draft: Draft, leases: readonly number[]): void {
   const { granted } = draft.get(leasesSlot);
   const keys: string[] = [];

@@ -25,7 +25,7 @@ import {
   ttlShape,
 } from './lease-table.ts';
 
-/** Leases that one operation ends, or one request keeps alive. */
+/** Maximum number of leases in one revoke, expire or keep-alive request. */
 export const leasesPerOperationMax = 1000;
 const pageMaxLeases = 10_000;
 /** Estimated memory of a lease, including the deadline that the leader tracks. */
@@ -44,7 +44,7 @@ const grant = operation({
   text: ({ ttlMs }) => `GRANT ${ttlMs}`,
 });
 
-/** Somebody wants these to end. Those that are over already do no harm. */
+/** Revokes leases at a client's request. Leases that have already ended are ignored. */
 const revoke = operation({
   code: 2,
   takes: { leases: numbers },
@@ -54,8 +54,8 @@ const revoke = operation({
 });
 
 /**
- * The leader has seen these leases pass their end. One that the log has renewed since the leader
- * looked goes on: its renewal stands before this in the log, and its holder may know of it.
+ * Ends leases whose deadline has passed on the leader. A lease that was renewed in the log after
+ * the leader checked survives, because its holder may already rely on that renewal.
  */
 const expire = operation({
   code: 3,
@@ -96,12 +96,12 @@ const alive = condition({
   holds: (draft, { lease }) => leaseOf(draft, lease) !== undefined,
 });
 
-/** A lease as it is told. */
+/** A lease as returned by queries. */
 const toldLease = fields({
   lease: count(),
   ttlMs: ttlShape,
   isPrivate: flag,
-  /** What it has left, where that is known. */
+  /** Remaining TTL. Only the leader knows it. */
   remainingMs: optional(count()),
 });
 
@@ -114,7 +114,7 @@ const told = (
   return { lease, ttlMs, isPrivate, remainingMs: leaseRemainingMs(lease) };
 };
 
-/** Leases by number, from `start` on. */
+/** Lists leases in ID order, starting at `start`. */
 const page = query({
   takes: { start: count(), limit: count({ min: 1, max: pageMaxLeases }) },
   gives: { leases: list(toldLease), next: optional(count()), count: count() },
@@ -141,8 +141,8 @@ const get = query({
 });
 
 /**
- * Each lease has its full time again. Only the leader answers, because it tracks the exact
- * deadlines. `ttlMs` is 0 for a lease that is over.
+ * Restarts the TTL of each lease. Only the leader serves this query, because it tracks the exact
+ * deadlines. `ttlMs` is 0 for a lease that has ended.
  */
 const keepAlive = query({
   takes: { leases: numbers },
@@ -153,7 +153,7 @@ const keepAlive = query({
   },
 });
 
-/** What keys, locks, and later claims and instances hang on. */
+/** The lease state machine. Keys and locks can be attached to a lease and are deleted with it. */
 export const leases = machine(leasesSlot, {
   code: 3,
   since: 1,
@@ -189,8 +189,8 @@ export const leases = machine(leasesSlot, {
     }),
   },
   changes: undefined,
-  // Their numbers come from the counter of the whole state, which is raised for all.
-  // Deadlines are dropped, because the backup lacks later keep-alives.
+  // Lease IDs come from the shared token counter, which a restore advances. Deadlines are dropped,
+  // because the backup lacks later keep-alives.
   raised: ({ granted }) => ({ ...leasesSlot.create(), granted }),
   memoryBytes: ({ granted }) => granted.size * leaseBytes,
   figures: ({ granted }) => ({ leases: granted.size }),

@@ -1,4 +1,7 @@
-/* Whatever stands on the log. A new machine is a folder of its own and a line here. */
+/*
+ * The registered state machines. They run in the alphabetical order of these export names, so the
+ * names must not change. To add a machine, export it here.
+ */
 
 export { jobs } from '../jobs/machine.ts';
 export { journal } from '../journal/machine.ts';

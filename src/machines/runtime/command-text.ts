@@ -3,11 +3,11 @@ import type { Command } from './command.ts';
 import { operationText, type Transaction } from './transaction.ts';
 
 /*
- * Commands as lines for people: `SET name1 Jaggu`. What a line leaves out (sessions, batch ids) has
- * no part in what the machines come to hold.
+ * Formats commands as lines of logs.txt, such as `SET name1 Jaggu`. Session and batch IDs are
+ * omitted, because they do not affect the stored data.
  */
 
-/** The command in lines: one, or one for each of the transactions that share the entry. */
+/** Formats a command as one line, or as one line per transaction in the entry. */
 export function commandTexts(command: Command): readonly string[] {
   switch (command.type) {
     case 'openSession':
@@ -30,14 +30,14 @@ export function transactionText(transaction: Transaction): string {
   return isPlain ? operationText(operation) : `TXN ${quoted(transactionJson(transaction))}`;
 }
 
-/** Bytes that were posted stand in it as base64. */
+/** Serializes a transaction as JSON, with binary data in base64. */
 const transactionJson = (transaction: Transaction): string =>
   JSON.stringify(transaction, (_, value) => {
     const isBytes = value?.type === 'Buffer' || value instanceof Uint8Array;
     return isBytes ? { base64: Buffer.from(value.data ?? value).toString('base64') } : value;
   });
 
-/** The reverse; what it makes is not checked. */
+/** Parses the JSON form of a transaction, without validating it. */
 export const transactionOfJson = (json: string): unknown =>
   JSON.parse(json, (_, value) =>
     typeof value?.base64 === 'string' ? Buffer.from(value.base64, 'base64') : value,

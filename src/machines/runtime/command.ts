@@ -10,55 +10,55 @@ import {
   transactionShape,
 } from './transaction.ts';
 
-/** A person's own name for a write, so that asking twice writes once. */
+/** A client-chosen idempotency key, which makes a repeated write take effect only once. */
 export type Idempotency = {
   readonly key: string;
-  /** What the key is used for: another one under the same key is refused. */
+  /** Identifies the request's content. Reusing the key with a different fingerprint is rejected. */
   readonly fingerprint: string;
 };
 
-/** What a caller wants done. */
+/** A transaction submitted by a client, with its optional idempotency key. */
 export type TransactRequest = {
   readonly idempotency: Idempotency | undefined;
   readonly transaction: Transaction;
 };
 
-/** One caller's transaction among those that share an entry. */
+/** One of the transactions batched into a log entry. */
 export type CommandItem = TransactRequest & {
-  /** Counts the transactions of the session; a retry has the sequence of the first try. */
+  /** The transaction's sequence number within its session. A retry reuses the number. */
   readonly sequence: number;
 };
 
-/** What stands in a log entry. */
+/** The payload of a log entry. */
 export type Command =
   /** Starts a session. Its id is the index of the log entry that holds this command. */
   | { readonly type: 'openSession'; readonly nonce: string }
-  /** Lets time pass, so that what is due happens, and does what the leader itself wants done. */
+  /** Advances log time so that timers fire, and runs the leader's own operations. */
   | {
       readonly type: 'tick';
-      /** From now on idempotency keys have this room: what the file of the leader says. */
+      /** A new size limit for idempotency records, from the leader's configuration. */
       readonly idempotencyMaxBytes: number | undefined;
       readonly operations: readonly Operation[];
     }
-  /** From now on commands of this level are understood by all members. */
+  /** Enables a feature level, once all members support it. */
   | { readonly type: 'raiseLevel'; readonly level: number }
   /** Sets the memory quota for all later entries. Requires feature level 4. */
   | { readonly type: 'setQuota'; readonly quotaBytes: number }
-  /** Transactions of many callers, each atomic by itself and with an answer of its own. */
+  /** A batch of transactions. Each is atomic and has its own result. */
   | {
       readonly type: 'transact';
       readonly session: number;
-      /** The client needs no answer any more for sequences below this one. */
+      /** The client no longer needs the results for sequence numbers below this one. */
       readonly ackedBelow: number;
       readonly items: readonly CommandItem[];
     };
 
 const idempotencyKeyMaxBytes = 1024;
 const textMaxBytes = 256;
-/** Transactions in one entry. */
+/** Maximum number of transactions in one log entry. */
 export const itemsMax = 1000;
 const transactCode = 4;
-/** What stands in front of the items, and of each of them, at most. */
+/** Upper bound on the encoded header of the command, and of each item. */
 const headMaxBytes = 32;
 
 export const idempotencyShape = optional(
@@ -68,7 +68,7 @@ export const idempotencyShape = optional(
   }),
 );
 const requestFields = { idempotency: idempotencyShape, transaction: transactionShape };
-/** All of an item but its sequence. */
+/** A command item without its sequence number. */
 const requestShape: Shape<TransactRequest> = fields(requestFields);
 const itemShape: Shape<CommandItem> = fields({ sequence: count(), ...requestFields });
 
@@ -95,7 +95,7 @@ const commandShape = oneOf<Command>('type', {
 
 export const encodeCommand = (command: Command): Buffer => encode(commandShape, command);
 
-/** Throws MalformedBytes; an UnknownKind of it is from a server of a newer version. */
+/** Throws `MalformedBytes`, or its subclass `UnknownKind` for a command from a newer version. */
 export const decodeCommand = (bytes: Uint8Array): Command => decode(commandShape, bytes);
 
 /** Index of the first undecodable transaction of a command; undefined if none is at fault. */
@@ -120,10 +120,10 @@ const transactHeadShape = fields({
   itemCount: count({ max: itemsMax }),
 });
 
-/** Put into bytes once, however often it is sent. */
+/** Encodes a request separately, so that retries can reuse the bytes. */
 export const encodeRequest = (request: TransactRequest): Buffer => encode(requestShape, request);
 
-/** The command for requests that were put into bytes one by one. */
+/** Builds a `transact` command from requests that are already encoded. */
 export function encodeTransact(
   { session, ackedBelow }: { readonly session: number; readonly ackedBelow: number },
   items: readonly { readonly sequence: number; readonly request: Uint8Array }[],

@@ -10,24 +10,26 @@ import {
 } from './idempotency-table.ts';
 
 export type IdempotencyLimits = {
-  /** Younger than this, a key is remembered whatever comes. */
+  /** Minimum retention: a younger key is never evicted. */
   readonly promisedMs: number;
-  /** Older than this, it is forgotten though there is room. */
+  /** Maximum retention: an older key expires even if there is free space. */
   readonly lifetimeMs: number;
-  /** Until a leader whose file says otherwise has told so in the log. */
+  /** The initial size limit. A leader can change it through the log. */
   readonly maxBytes: number;
 };
 
 /**
- * The writes that people have named themselves, so that they may repeat them through any client
- * server. Ages are log time, and the room is what the log says, so all servers forget the same
- * ones: the oldest, when there is no room and they are older than was promised. If they are not,
- * new ones are turned away: forgetting in silence would let a repeated request count twice.
+ * Records of writes that carried an idempotency key, so that a client can retry through any
+ * gateway.
+ *
+ * Ages use log time and the size limit comes from the log, so all replicas evict the same records:
+ * the oldest, once the table is full and their minimum retention has passed. If none can be
+ * evicted, new keys are rejected, because an early eviction could apply a retry twice.
  */
 export type IdempotencyKeys = {
   readonly limits: IdempotencyLimits;
   maxBytes: number;
-  /** When the newest one that was forgotten for want of room had been used. */
+  /** Log time of the newest record that was evicted for lack of space. */
   forgottenAtMs: number | undefined;
   readonly uses: UseTable;
 };
@@ -49,13 +51,13 @@ export function earlierUse(
   return use !== undefined && nowMs - use.atMs < limits.lifetimeMs ? use : undefined;
 }
 
-/** Whether one more would have to take the place of one that is promised to be remembered. */
+/** Whether a new record would displace one that is still within its minimum retention. */
 export function isFull({ uses, limits, maxBytes }: IdempotencyKeys, nowMs: number): boolean {
   if (uses.sizeBytes + bytesPerUse <= maxBytes) return false;
   return uses.oldestAtMs === undefined || nowMs - uses.oldestAtMs < limits.promisedMs;
 }
 
-/** Forgets what is too old, or must make room for one more, and may. */
+/** Evicts expired records, and records past their minimum retention if space is needed. */
 export function makeRoom(keys: IdempotencyKeys, nowMs: number): void {
   const { uses, limits } = keys;
   for (let atMs = uses.oldestAtMs; atMs !== undefined; atMs = uses.oldestAtMs) {
@@ -75,7 +77,7 @@ export const rememberUse = (
   use: UseRecord,
 ): void => uses.add(key, fingerprint, use);
 
-/** Whatever was used within this time is remembered. */
+/** Returns the deduplication window: every key used within this time is still recorded. */
 export function windowMs({ limits, forgottenAtMs }: IdempotencyKeys, nowMs: number): number {
   if (forgottenAtMs === undefined) return limits.lifetimeMs;
   return Math.floor(Math.min(limits.lifetimeMs, nowMs - forgottenAtMs));
@@ -88,10 +90,10 @@ const useRow = refined(
     answers: bytes(),
   }),
   ({ from, count, records }) => from < count && records.length === count * bytesOfRecord,
-  'a page of idempotency keys of another length than it says',
+  'an idempotency page whose length does not match its record count',
 );
 
-/** One row for each page. */
+/** The snapshot section for idempotency records, with one row per page. */
 export const usesPart: PartRule<UseTable> = kept({
   row: useRow,
   capture: uses => uses.capture().map(rowOf),
@@ -110,7 +112,7 @@ const rowOf = ({ records, answers, answersBytes, ...page }: UsePage): UseRow => 
   answers: answers.subarray(0, answersBytes),
 });
 
-/** In memory of their own: rows are views of whole files. */
+/** Copies the data, because a row is a view that would keep the whole file in memory. */
 const pageOf = ({ records, answers, ...page }: UseRow): UsePage => ({
   ...page,
   records: new Uint32Array(Uint8Array.from(records).buffer),

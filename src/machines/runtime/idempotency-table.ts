@@ -2,19 +2,22 @@ import { assert } from '../../common/assert.ts';
 import { hashOf } from '../../common/codec/murmur3.ts';
 
 /*
- * What idempotency keys were used for, without the keys: a hash of each, a hash of what it was used
- * for, where that took effect and what was answered. Numbers in arrays and answers in one piece of
- * bytes per page, so that a million of them are no objects to a garbage collector; what is written
- * is never changed, so a capture is a list of the arrays that hold them now.
+ * Compact storage for idempotency records. Each holds hashes of the key and of the request, the log
+ * position of the write, and its result. Pages use typed arrays, so a million records add little
+ * garbage collection work. Written data is immutable, so a capture only references the current
+ * arrays.
  */
 
-/** Hash of the key (4), of its use (2), place of the answer, and, beyond those of the page: */
+/**
+ * Record layout in 32-bit words: key hash (4), request hash (2), result offset and length, then the
+ * log index and time relative to the page's.
+ */
 const words = { key: 0, use: 4, answer: 6, answerBytes: 7, index: 8, at: 9, size: 10 };
 export const bytesOfRecord = 4 * words.size;
-/** A record with its share of the slots that find it, about; its answer comes to it. */
+/** Approximate size of a record and its hash slots, excluding its result. */
 export const bytesPerUse = 50;
 
-/** One less than fits into its bits, so that no address means an empty slot. */
+/** One less than 10 bits can address, so that no valid address equals `emptySlot`. */
 const pageMaxRecords = 1023;
 const placeBits = 10;
 const pageNumberMask = 2 ** (32 - placeBits) - 1;
@@ -23,18 +26,18 @@ const shardCount = 256;
 const slotsMin = 8;
 const answersMinBytes = 256;
 /**
- * A page takes no more behind so many bytes of answers. They lie in it until it goes as a whole: a
- * thousand of 64 KiB would stay in memory until the last of them may be forgotten, and be a record
- * of 64 MB in a snapshot.
+ * A page is closed once its results reach this size. Pages are freed whole, so without the limit a
+ * thousand 64 KiB results would stay in memory until the last one expired, and would form a single
+ * 64 MB snapshot record.
  */
 const answersPerPageMaxBytes = 64 * 1024;
 
-/** Records that follow each other; numbers in them count from those here. */
+/** A run of consecutive records. Their indexes and times are stored relative to the page's. */
 export type UsePage = {
   readonly term: number;
   readonly index: number;
   readonly atMs: number;
-  /** Records before this one are forgotten. */
+  /** Records before this offset have been evicted. */
   from: number;
   count: number;
   records: Uint32Array;
@@ -42,7 +45,7 @@ export type UsePage = {
   answersBytes: number;
 };
 
-/** Where a request took effect, and the answer to it as it was put into bytes. */
+/** The log position and time of a write, and its encoded result. */
 export type UseRecord = {
   readonly term: number;
   readonly index: number;
@@ -50,16 +53,16 @@ export type UseRecord = {
   readonly answer: Uint8Array;
 };
 export type Use = UseRecord & {
-  /** Of the request that is asked about. */
+  /** Whether the stored fingerprint matches that of the current request. */
   readonly isSame: boolean;
 };
 
 type Hash = ReturnType<typeof hashOf>;
 type Shard = { slots: Uint32Array; count: number };
 
-/** In the order of the log, and so by age. */
+/** A hash table of idempotency records that also keeps them in log order, oldest first. */
 export class UseTable {
-  /** Numbers of pages count on; the first that is kept has this one. */
+  /** Number of the oldest retained page. Page numbers only increase. */
   #firstPage = 0;
   readonly #pages: UsePage[] = [];
   readonly #shards: (Shard | undefined)[] = Array.from({ length: shardCount });
@@ -74,13 +77,13 @@ export class UseTable {
     return this.#size * bytesPerUse + this.#answersBytes;
   }
 
-  /** When the oldest one was used. */
+  /** Log time of the oldest record. */
   get oldestAtMs(): number | undefined {
     const [page] = this.#pages;
     return page === undefined ? undefined : page.atMs + wordOf(page, page.from, words.at);
   }
 
-  /** What the key was used for, and whether that is what `fingerprint` stands for. */
+  /** Looks up a key's record and compares its fingerprint. */
   find(key: string, fingerprint: string): Use | undefined {
     const hash = hashOf(key);
     const shard = this.#shards[hash[0] % shardCount];
@@ -94,13 +97,13 @@ export class UseTable {
     }
   }
 
-  /** Adds the use of a key that is not there. */
+  /** Adds a record. The key must not be in the table. */
   add(key: string, fingerprint: string, use: UseRecord): void {
     const [use1, use2] = hashOf(fingerprint);
     this.addHashed(hashOf(key), [use1, use2], use);
   }
 
-  /** The same, where no more is known of them than their hashes. */
+  /** Like `add`, for a key and a fingerprint that are already hashed. */
   addHashed(key: Hash, usedFor: readonly [number, number], use: UseRecord): void {
     const page = this.#pageFor(use);
     const place = page.count;
@@ -108,7 +111,7 @@ export class UseTable {
     page.count += 1;
     const { records } = page;
     const at = place * words.size;
-    // Word by word: to set many from a list takes as long as all the rest.
+    // Assign word by word, because `TypedArray.set` from an array would double the cost.
     const [key1, key2, key3, key4] = key;
     records[at + words.key] = key1;
     records[at + words.key + 1] = key2;
@@ -137,12 +140,12 @@ export class UseTable {
     this.#firstPage += 1;
   }
 
-  /** The pages as they are now; what is added later, or forgotten, does not change them. */
+  /** Returns a point-in-time view of the pages. */
   capture(): readonly UsePage[] {
     return this.#pages.map(page => ({ ...page }));
   }
 
-  /** Adds a page of a capture, after those that are here. */
+  /** Appends a page from a snapshot. */
   restore(page: UsePage): void {
     this.#pages.push(page);
     this.#answersBytes += page.answersBytes - wordOf(page, page.from, words.answer);
@@ -153,11 +156,13 @@ export class UseTable {
   #at(address: number): { readonly page: UsePage; readonly place: number } {
     const number = ((address >>> placeBits) - this.#firstPage) & pageNumberMask;
     const page = this.#pages[number];
-    assert(page !== undefined, 'a slot leads to a record that is kept');
+    assert(page !== undefined, 'a hash slot must point to a retained record');
     return { page, place: address & pageMaxRecords };
   }
 
-  /** The last page, if the numbers of the record can be told from its own. */
+  /**
+   * Returns the last page if the record fits its limits and relative encoding, or else a new page.
+   */
   #pageFor({ term, index, atMs }: UseRecord): UsePage {
     const last = this.#pages.at(-1);
     const fits = (number: number): boolean => number >= 0 && number < emptySlot;
@@ -209,10 +214,10 @@ export class UseTable {
     return wordOf(page, place, words.key + 1);
   }
 
-  /** Empties the slot of the oldest record, and closes the gap for those that had to go past it. */
+  /** Clears the oldest record's slot by backward-shift deletion. */
   #leave(page: UsePage): void {
     const shard = this.#shards[wordOf(page, page.from, words.key) % shardCount];
-    assert(shard !== undefined, 'every record has a slot');
+    assert(shard !== undefined, 'every record must have a hash slot');
     const { slots } = shard;
     const mask = slots.length - 1;
     const address = addressOf(this.#firstPage, page.from);
@@ -222,7 +227,7 @@ export class UseTable {
       const next = slots[slot] ?? emptySlot;
       if (next === emptySlot) break;
       const home = this.#homeOf(next) & mask;
-      // It stays where it is if the way from its home to it does not lead over the gap.
+      // An entry stays in place unless its probe sequence crosses the gap.
       if (((slot - home) & mask) < ((slot - gap) & mask)) continue;
       slots[gap] = next;
       gap = slot;
@@ -254,7 +259,7 @@ function grow(page: UsePage): void {
   page.records = records;
 }
 
-/** Into new bytes where they must grow: a capture may still hold the old ones. */
+/** Appends a result. Growing copies the buffer, because a capture may reference the old one. */
 function addAnswer(page: UsePage, answer: Uint8Array): void {
   const neededBytes = page.answersBytes + answer.length;
   if (neededBytes > page.answers.length) {
@@ -269,7 +274,8 @@ function addAnswer(page: UsePage, answer: Uint8Array): void {
 function useAt(page: UsePage, place: number, fingerprint: string): Use {
   const number = (word: number): number => wordOf(page, place, word);
   const [hash1, hash2] = hashOf(fingerprint);
-  // Of a use of which nothing is known; nothing else has this hash but the empty text.
+  // A zero hash marks a migrated record with no fingerprint. Only the empty string also hashes to
+  // 0.
   const isAny = number(words.use) === 0 && number(words.use + 1) === 0;
   const start = number(words.answer);
   return {

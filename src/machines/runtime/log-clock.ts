@@ -1,24 +1,24 @@
 /**
- * The clock of the log, by which ages are counted: of idempotency keys, and of the past of the
- * keys. (Leases are not: the leader counts them by its own clock.)
+ * Log time: a deterministic clock for timers and for the age of idempotency keys and key history.
+ * (The leader tracks exact lease deadlines on its own clock.)
  *
- * It moves between two commands of one leader by the difference of their stamps, and not at all
- * between two leaders. So it never jumps, whosever clock was wrong: what ages is forgotten late by
- * the time in which nobody led, and never early. It follows from the entries alone: what was in a
- * log and was removed again has no part in it.
+ * Between two commands of one term it advances by the difference of their timestamps; between terms
+ * it does not advance. Clock skew between leaders therefore never makes it jump: data may expire
+ * late by the time without a leader, but never early. It depends only on applied entries, so
+ * truncated entries do not affect it.
  */
 export type LogClock = {
-  /** Log time: since the first command of all, as far as somebody led. */
+  /** Milliseconds since the first command, excluding the gaps between terms. */
   readonly nowMs: number;
-  /** Of the command that moved it last. */
+  /** Term of the last applied command. */
   readonly term: number;
-  /** The stamp of that command, which is its leader's wall clock. */
+  /** Timestamp of that command, from its leader's wall clock. */
   readonly wallMs: number;
 };
 
 export const stoppedClock: LogClock = { nowMs: 0, term: 0, wallMs: 0 };
 
-/** The clock as a command with this stamp finds it. */
+/** Returns the clock advanced to a command's term and timestamp. */
 export function advanced(
   clock: LogClock,
   { term, wallMs }: { readonly term: number; readonly wallMs: number },
@@ -26,7 +26,7 @@ export function advanced(
   return { nowMs: timeAt(clock, { term, wallMs }), term, wallMs };
 }
 
-/** What the clock would show at a stamp; at one of another leader, what it shows now. */
+/** Returns the log time at a timestamp. A timestamp from another term does not advance it. */
 export const timeAt = (
   clock: LogClock,
   { term, wallMs }: { readonly term: number; readonly wallMs: number },

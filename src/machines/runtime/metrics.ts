@@ -2,14 +2,14 @@ import { memoryMetrics } from './memory-usage.ts';
 import { machines } from './registry.ts';
 import type { ReplicatedState } from './replicated-state.ts';
 
-/** `locks` of the machine `keys`, say. */
+/** One gauge of a state machine, such as `locks` of the machine `keys`. */
 export type Figure = {
   readonly machine: string;
   readonly name: string;
   readonly value: number;
 };
 
-/** Numbers of all machines, for people and dashboards. */
+/** Returns the metrics of all state machines. */
 export const figuresOf = ({ states }: ReplicatedState): readonly Figure[] =>
   machines.flatMap(({ slot: { name: machine }, figures }) =>
     Object.entries(figures(states[machine] ?? {})).map(([name, value]) => ({
@@ -23,6 +23,6 @@ export const figuresOf = ({ states }: ReplicatedState): readonly Figure[] =>
 export const memoryFigures = (state: ReplicatedState): readonly Figure[] =>
   Object.entries(memoryMetrics(state)).map(([name, value]) => ({ machine: 'memory', name, value }));
 
-/** One of them. */
+/** Returns the value of one metric, or 0 if it is absent. */
 export const figureIn = (figures: readonly Figure[], machine: string, wanted: string): number =>
   figures.find(({ machine: of, name }) => of === machine && name === wanted)?.value ?? 0;

@@ -13,17 +13,17 @@ import type { OldTransaction } from './legacy/old-transaction.ts';
 import type { Condition, Operation } from './registry.ts';
 import { only, type Transaction, transactionShape } from './transaction.ts';
 
-/** A line that no server of ours writes; the message says what is wrong with it. */
+/** Thrown for a line of logs.txt that cannot be parsed. */
 export class UnreadableLine extends Error {
   override readonly name = 'UnreadableLine';
 }
 
-/** What a line of logs.txt asks for again; undefined when it left nothing that could be kept. */
+/** A write recovered from a line of logs.txt, ready to be replayed. */
 export type RestoredCommand =
   | { readonly type: 'transact'; readonly transaction: Transaction }
   | { readonly type: 'putAll'; readonly data: Uint8Array };
 
-/** Before what shares an entry with the line before it. */
+/** Prefix of a line that belongs to the same log entry as the previous line. */
 export const sameEntryMark = '&';
 
 const withoutTrace = new Set([
@@ -43,8 +43,8 @@ const withoutTrace = new Set([
   'KEEP',
 ]);
 /**
- * Not restored: who held something cannot know that the cluster is another one; and what the
- * records say of a job is not what has come of it.
+ * Commands that are not replayed. Holders of locks and leases cannot know that the cluster was
+ * replaced, and the lines for jobs do not record their outcomes.
  */
 const held = new Set([
   'JOBS',
@@ -76,8 +76,8 @@ const heldConditions: ReadonlySet<string> = new Set<Condition['on']>([
 ]);
 
 /**
- * What stands in the records has had its effect, so whoever was to hold a lock or a lease did. In
- * the new cluster nobody does, and all of the transaction would be refused.
+ * Removes the conditions and operations on locks, leases and jobs. They held when the transaction
+ * was logged, but do not exist in the new cluster and would make the whole transaction fail.
  */
 function withoutHolds({ compare, success, failure }: Transaction): Transaction {
   const isLeft = (operation: Operation): boolean =>
@@ -91,13 +91,13 @@ function withoutHolds({ compare, success, failure }: Transaction): Transaction {
   };
 }
 
-/** Reads a line as `commandTexts` writes it, with the term at its end. */
+/** Parses a line of logs.txt, which ends with its term. Returns undefined if it is not replayed. */
 export function restoredCommand(line: string): RestoredCommand | undefined {
   const words = split(line);
   if (words[0] === sameEntryMark) words.shift();
   const term = words.pop();
   if (term === undefined || !/^\d+$/.test(term)) {
-    throw new UnreadableLine('there is no term at its end');
+    throw new UnreadableLine('the line does not end with a term number');
   }
   const [name = '', ...rest] = words;
   if (withoutTrace.has(name) || held.has(name)) return undefined;
@@ -125,11 +125,11 @@ function transactionOf(name: string, words: readonly string[]): Transaction | un
   } catch (error) {
     const isOfLine = error instanceof MalformedBytes || error instanceof TypeError;
     if (!isOfLine && !(error instanceof RangeError)) throw error;
-    throw new UnreadableLine(`${name} is not followed by what it needs`);
+    throw new UnreadableLine(`${name} has missing or invalid arguments`);
   }
 }
 
-/** Whoever has read it need not check it again. Throws what the codec throws. */
+/** Validates a transaction by encoding and decoding it. Throws the codec's errors. */
 const checked = (transaction: Transaction): Transaction =>
   decode(transactionShape, encode(transactionShape, transaction));
 
@@ -157,11 +157,11 @@ function operationOf(name: string, words: readonly string[]): Operation | undefi
     case 'INCR_RAW':
       return { op: 'keys.add', key: raw(first), by: Number(second) };
     default:
-      throw new UnreadableLine(`"${name}" is no operation`);
+      throw new UnreadableLine(`unknown operation "${name}"`);
   }
 }
 
-/** TYPE and TTL; a time to live begins anew. What hung on a lease is gone with it. */
+/** Parses a put with its TYPE and TTL options. The TTL restarts; a put with a lease is skipped. */
 function put(key: ByteString, value: ByteString, words: readonly string[]): Operation | undefined {
   const qualities = new Map<string, string>();
   for (let place = 0; place < words.length; place += 2) {
@@ -186,6 +186,6 @@ function parsed(text: string | undefined): Transaction {
     const parts = transactionOfJson(text ?? '');
     return transactionOfOldLine(parts as OldTransaction) ?? (parts as Transaction);
   } catch {
-    throw new UnreadableLine('TXN is not followed by a transaction in JSON');
+    throw new UnreadableLine('TXN must be followed by a transaction in JSON');
   }
 }

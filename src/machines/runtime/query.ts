@@ -13,7 +13,7 @@ import {
   type WatchName,
 } from './registry.ts';
 
-/* Reads of the machines, by their names and in bytes: the wire does not grow with each machine. */
+/* Encodes and dispatches queries and watches by name, so new machines need no protocol change. */
 
 type Rule = QueryRule<object, FieldShapes, FieldShapes> & {
   readonly machine: Machine;
@@ -32,7 +32,7 @@ const rules: ReadonlyMap<string, Rule> = new Map(
 
 function ruleOf(name: string): Rule {
   const rule = rules.get(name);
-  if (rule === undefined) throw new MalformedBytes(`no machine answers "${name.slice(0, 64)}"`);
+  if (rule === undefined) throw new MalformedBytes(`unknown query "${name.slice(0, 64)}"`);
   return rule;
 }
 
@@ -42,7 +42,7 @@ export const queryCodec = (name: string): Shape<unknown> => ruleOf(name).takesSh
 export const encodeQuery = <Name extends QueryName>(name: Name, query: QueryFields<Name>): Buffer =>
   encode(ruleOf(name).takesShape, query);
 
-/** Throws MalformedBytes, for an unknown name too. */
+/** Throws `MalformedBytes` for invalid bytes or an unknown query name. */
 export const decodeQuery = <Name extends QueryName>(
   name: Name,
   bytes: Uint8Array,
@@ -53,18 +53,18 @@ export const encodeAnswer = <Name extends QueryName>(
   answer: QueryAnswer<Name>,
 ): Buffer => encode(ruleOf(name).givesShape, answer);
 
-/** Throws MalformedBytes. */
+/** Throws `MalformedBytes` for invalid bytes. */
 export const decodeAnswer = <Name extends QueryName>(
   name: Name,
   bytes: Uint8Array,
 ): QueryAnswer<Name> => decode(ruleOf(name).givesShape, bytes) as QueryAnswer<Name>;
 
-/** The query in words, for people. */
+/** Formats a query for logging. */
 export function queryText<Name extends QueryName>(name: Name, query: QueryFields<Name>): string {
   return ruleOf(name).text?.(query as Record<string, unknown>) ?? name;
 }
 
-/** The answer of the state as it is. Throws QueryRefused. */
+/** Runs a query against the given states. May throw `QueryRefused`. */
 export function answerQuery<Name extends QueryName>(
   states: States,
   name: Name,
@@ -72,7 +72,7 @@ export function answerQuery<Name extends QueryName>(
   view: QueryView,
 ): QueryAnswer<Name> {
   const { machine, answer } = ruleOf(name);
-  if (answer === undefined) throw new RangeError(`${name} is answered by the host`);
+  if (answer === undefined) throw new RangeError(`query ${name} must be served by the host, not by a state machine`);
   const state = states[machine.name] ?? {};
   return answer(state, query as Record<string, unknown>, view) as QueryAnswer<Name>;
 }
@@ -96,7 +96,7 @@ const watchables: ReadonlyMap<string, Watchable> = new Map(
 function watchableOf(name: string): Watchable {
   const watchable = watchables.get(name);
   if (watchable !== undefined) return watchable;
-  throw new MalformedBytes(`there is nothing to watch at "${name.slice(0, 64)}"`);
+  throw new MalformedBytes(`"${name.slice(0, 64)}" is not a state machine that can be watched`);
 }
 
 export const watchNames: readonly string[] = [...watchables.keys()];
@@ -107,7 +107,7 @@ export const encodeFilter = <Name extends WatchName>(
   filter: WatchFilter<Name>,
 ): Buffer => encode(watchableOf(name).filterShape, filter);
 
-/** Throws MalformedBytes, for an unknown name too. */
+/** Throws `MalformedBytes` for invalid bytes or an unknown machine name. */
 export const decodeFilter = <Name extends WatchName>(
   name: Name,
   bytes: Uint8Array,
@@ -118,19 +118,19 @@ export const encodeChange = <Name extends WatchName>(
   change: WatchChange<Name>,
 ): Buffer => encode(watchableOf(name).changeShape, change);
 
-/** Throws MalformedBytes. */
+/** Throws `MalformedBytes` for invalid bytes. */
 export const decodeChange = <Name extends WatchName>(
   name: Name,
   bytes: Uint8Array,
 ): WatchChange<Name> => decode(watchableOf(name).changeShape, bytes) as WatchChange<Name>;
 
-/** The place up to which the watched machine has changed. */
+/** Returns the cursor of a machine's latest change. */
 export const placeOf = (states: States, name: WatchName): number => {
   const { machine, rule } = watchableOf(name);
   return rule.place(states[machine.name] ?? {});
 };
 
-/** Changes behind a place. Throws QueryRefused for what is no longer kept. */
+/** Returns the changes after a cursor. Throws `QueryRefused` if they have been compacted. */
 export function changesAfter<Name extends WatchName>(
   states: States,
   name: Name,

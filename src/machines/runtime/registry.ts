@@ -5,7 +5,7 @@ import * as list from './built-in.ts';
 type Listed = (typeof list)[keyof typeof list];
 export type MachineName = Listed['name'];
 
-/** `keys.put` for the operation `put` of the machine `keys`, with the fields that it takes. */
+/** The union of a machine's rules, each tagged with its qualified name, such as `keys.put`. */
 type Tagged<Tag extends string, Rules, Fields extends 'takes' | 'gives', Name extends string> = {
   [Rule in keyof Rules & string]: {
     readonly [T in Tag]: `${Name}.${Rule}`;
@@ -42,7 +42,7 @@ type Both<Union> = (Union extends unknown ? (one: Union) => void : never) extend
   : never;
 type QueryRules = Both<QueriesOf<Listed>>;
 
-/** One kind of read: `keys.range` for the query `range` of the machine `keys`. */
+/** A qualified query name, such as `keys.range` for the query `range` of the machine `keys`. */
 export type QueryName = keyof QueryRules & string;
 export type QueryFields<Name extends QueryName> = QueryRules[Name] extends {
   readonly takes: infer Shapes;
@@ -76,14 +76,16 @@ export type WatchChange<Name extends WatchName> = Watched[Name] extends { change
   ? Change
   : never;
 
-/** One write, with its kind in `op`. */
+/** An operation of any machine, discriminated by `op`. */
 export type Operation = OperationsOf<Listed>;
-/** What became of it, under the same name. */
+/** The result of an operation, with the same `op`. */
 export type Answer = AnswersOf<Listed>;
-/** What a transaction compares, with its kind in `on`. */
+/** A transaction condition of any machine, discriminated by `on`. */
 export type Condition = ConditionsOf<Listed>;
 
-/** In the order of their names, on every server: what one does may be seen by those behind it. */
+/**
+ * All machines in name order. The order must be fixed, because each sees the earlier ones' changes.
+ */
 export const machines: readonly Machine[] = Object.values(list);
 
 export type ClaimedJob = QueryAnswer<'jobs.claimed'>['jobs'][number];

@@ -36,7 +36,7 @@ import {
 } from './sessions.ts';
 import { knownLevel, type Transaction, transact } from './transaction.ts';
 
-/** What a server is asked to apply, and does not understand. It must not go on behind it. */
+/** Thrown for a log entry that this version cannot apply. The server must not continue past it. */
 export class UnreadableEntry extends Error {
   override readonly name = 'UnreadableEntry';
 }
@@ -44,13 +44,13 @@ export class UnreadableEntry extends Error {
 export type StateLimits = {
   readonly sessions: SessionLimits;
   readonly idempotency: IdempotencyLimits;
-  /** Things that end with one entry; the others that are due, with the next ones. */
+  /** Maximum timers fired per log entry. The rest fire with later entries. */
   readonly duePerEntryMax: number;
-  /** Commands up to this level are understood here: what this version knows. */
+  /** The highest feature level that this version supports. */
   readonly knownLevel: number;
 };
 
-/** The same on all servers of a cluster, or they would remember different things. */
+/** These limits must be equal on all servers, or their states would diverge. */
 export const stateLimits: StateLimits = {
   sessions: { sessionsMax: 10_000, answersMax: 10_000, valuesMaxBytes: 64 * mebibyte },
   idempotency: {
@@ -62,7 +62,7 @@ export const stateLimits: StateLimits = {
   knownLevel,
 };
 
-/** A log entry as the machines see it. */
+/** The fields of a log entry that the state machines use. */
 export type AppliedEntry = {
   readonly index: number;
   readonly term: number;
@@ -71,15 +71,15 @@ export type AppliedEntry = {
   readonly payload: Uint8Array;
 };
 
-/** Everything that stands on the log: a function of its entries and of nothing else. */
+/** The complete replicated state, a deterministic function of the applied log entries. */
 export type ReplicatedState = {
   appliedIndex: number;
-  /** Commands up to this level are understood by all members; 0: it is old. */
+  /** The feature level enabled in the cluster. 0 while the state is in the legacy format. */
   level: number;
-  /** The old state, until all members can read what is new: all else is empty then. */
+  /** The version 0.1 state, until all members have upgraded. The other state is empty meanwhile. */
   old: OldState | undefined;
   clock: LogClock;
-  /** The last number that was given out to a lease or to whoever got hold of something. */
+  /** The last value of the counter shared by lease IDs, fencing tokens and job numbers. */
   token: number;
   /** The memory quota; undefined until a leader sets it. */
   quotaBytes: number | undefined;
@@ -102,27 +102,27 @@ export const createReplicatedState = (limits: StateLimits = stateLimits): Replic
   idempotency: createIdempotencyKeys(limits.idempotency),
 });
 
-/** The state becomes another one, for everybody who holds it. */
+/** Overwrites the state in place, so that existing references see the new contents. */
 export const replaceState = (state: ReplicatedState, by: ReplicatedState): void => {
   Object.assign(state, by);
 };
 
-/** No command was ever applied. */
+/** Whether no command has been applied yet. */
 export const isUntouched = ({ clock, token, old }: ReplicatedState): boolean =>
   clock === stoppedClock && token === 0 && old === undefined;
 
-/** What an entry has done for one caller: the session and sequence that wait for the answer. */
+/** The result of one transaction, with the session and sequence number of the waiting client. */
 export type AppliedItem = {
   readonly session: number;
   readonly sequence: number;
   readonly result: Result;
-  /** False for a repeated transaction, and for one that could not be done. */
+  /** False if the transaction was a duplicate, was rejected or aborted. */
   readonly hadEffect: boolean;
 };
 
 /**
- * Applies the next entry of the log. Entries come in order, each once. Throws UnreadableEntry for
- * what this version does not understand: to skip it would part the states of servers in silence.
+ * Applies the next log entry. Entries must be passed in order, exactly once. Throws
+ * `UnreadableEntry` for an unsupported entry, because skipping it would make replicas diverge.
  */
 export function applyEntry(state: ReplicatedState, entry: AppliedEntry): readonly AppliedItem[] {
   if (entry.kind === 'noop') {
@@ -156,22 +156,20 @@ function commandOf({ index, payload }: AppliedEntry, limits: StateLimits): Comma
   try {
     const command = decodeCommand(payload);
     if (command.type !== 'raiseLevel' || command.level <= limits.knownLevel) return command;
-    throw new MalformedBytes(`it begins level ${command.level} of the commands`);
+    throw new MalformedBytes(`it enables feature level ${command.level}`);
   } catch (error) {
     if (!(error instanceof MalformedBytes)) throw error;
     throw new UnreadableEntry(
-      `entry ${index} of the log cannot be understood by this version, which knows the commands ` +
-        `up to level ${limits.knownLevel} (${error.message}); start a newer version here`,
+      `cannot apply log entry ${index}: this version supports feature levels up to ` + `${limits.knownLevel} (${error.message}); start a newer version here`,
     );
   }
 }
 
-/** A log that begins with what is old makes an old state. */
+/** Applies an entry written by version 0.1. The first such entry creates the legacy state. */
 function applyToOld(state: ReplicatedState, entry: AppliedEntry): readonly AppliedItem[] {
   if (state.old === undefined && !isUntouched(state)) {
     throw new UnreadableEntry(
-      `entry ${entry.index} of the log was written by a version before 0.2, behind entries of ` +
-        'a newer one: a server of the old version is among the members still',
+      `log entry ${entry.index} was written by a version before 0.2 but follows entries of ` + 'a newer version: a member is still running the old version',
     );
   }
   state.old ??= createOldState();
@@ -182,8 +180,8 @@ function applyToOld(state: ReplicatedState, entry: AppliedEntry): readonly Appli
 }
 
 /**
- * What is new has no effect on an old state, just as at a server of the old version, which
- * may be a member still and skips it; but for the entry with which all members become new ones.
+ * Handles a current-format command while the state is still legacy. Version 0.1 members skip such
+ * commands, so they must have no effect here either, except `raiseLevel`, which upgrades the state.
  */
 function beforeUpgrade(
   state: ReplicatedState,
@@ -201,7 +199,7 @@ function beforeUpgrade(
   return items.map(({ sequence }) => ({ session, sequence, result, hadEffect: false }));
 }
 
-/** Makes an old state one of today, at the entry that was applied last. */
+/** Converts a legacy state to the current format at the last applied index. */
 export function upgrade(state: ReplicatedState): void {
   if (state.old !== undefined) become(state, state.old, firstCommandLevel);
 }
@@ -212,7 +210,7 @@ function become(state: ReplicatedState, old: OldState, level: number): void {
   replaceState(state, {
     ...fresh,
     ...{ appliedIndex: state.appliedIndex, level, clock, token },
-    // Machines that came later begin empty.
+    // Machines that version 0.1 did not have start empty.
     states: { ...fresh.states, ...states },
     idempotency: { ...createIdempotencyKeys(state.limits.idempotency), ...idempotency },
   });
@@ -239,7 +237,7 @@ function keep(state: ReplicatedState, draft: Draft): void {
   state.token = token;
 }
 
-/** Time passes with every command; what has ended by then, the command does not see. */
+/** Advances log time and fires due timers, before the entry's command runs. */
 function passTime(state: ReplicatedState, entry: AppliedEntry): void {
   state.clock = advanced(state.clock, entry);
   let left = state.limits.duePerEntryMax;
@@ -252,7 +250,7 @@ function passTime(state: ReplicatedState, entry: AppliedEntry): void {
   }
 }
 
-/** Log time at which the next thing is due in any machine. */
+/** Returns the log time of the earliest timer in any machine. */
 export function nextDueMs({ states, clock }: ReplicatedState): number | undefined {
   let earliestMs: number | undefined;
   for (const { slot, due } of machines) {
@@ -290,7 +288,9 @@ function transactAll(
   return applied;
 }
 
-/** Under its sequence it counts once in the session; under its key, once in the cluster. */
+/**
+ * Applies a transaction unless its session sequence number or idempotency key marks a duplicate.
+ */
 function transactOnce(
   state: ReplicatedState,
   entry: AppliedEntry,
@@ -305,14 +305,14 @@ function transactOnce(
   const use = repeatedUse(state, item.idempotency);
   const draft = draftOf(state, momentOf(state, entry, place), item.transaction);
   const result = use?.result ?? transactUnderKey(state, draft, item);
-  // What comes out of the idempotency keys is a copy, with all the values in it.
+  // A result decoded from an idempotency record is a full copy, so count its whole size.
   const valueBytes = use === undefined ? draft.answerBytes : use.answerBytes;
   const kept: KeptAnswer = { result, valueBytes };
   rememberAnswer(state.sessions, session, item.sequence, kept);
   return { result, hadEffect: use === undefined && result.type !== 'aborted' };
 }
 
-/** The answer when the person's key was used before, or there is no room for it. */
+/** Returns a result if the idempotency key was already used or the table is full. */
 function repeatedUse(
   { idempotency: keys, clock: { nowMs } }: ReplicatedState,
   idempotency: Idempotency | undefined,
@@ -332,7 +332,10 @@ function repeatedUse(
   return { result: { type: 'remembered', result, ...replay }, answerBytes: answer.length };
 }
 
-/** What could not be done is not remembered under its key: tried again, it may be done. */
+/**
+ * Runs a transaction and records its idempotency key. Aborts are not recorded, so a retry can
+ * succeed.
+ */
 function transactUnderKey(
   state: ReplicatedState,
   draft: Draft,

@@ -2,26 +2,26 @@ import { decode, encode } from '../../common/codec/codec.ts';
 import { count, fields, flag, oneOf } from '../../common/codec/codecs.ts';
 import { type TransactionResult, transactionResultVariants } from './transaction.ts';
 
-/** What has become of one transaction in the log, for whoever has asked for it. */
+/** The outcome of a committed transaction, as returned to the client. */
 export type Result =
   | TransactionResult
-  /** It had an idempotency key. */
+  /** The result of a transaction that had an idempotency key. */
   | {
       readonly type: 'remembered';
       readonly result: TransactionResult;
-      /** The entry that has had the effect. */
+      /** Term of the log entry in which the transaction took effect. */
       readonly term: number;
       readonly index: number;
-      /** It was an earlier entry: this one has had none. */
+      /** Whether this request duplicated an earlier one and so had no effect. */
       readonly isReplay: boolean;
-      /** Whatever was used within this time is remembered. */
+      /** The deduplication window: every key used within this time is still recorded. */
       readonly windowMs: number;
     }
   /** The idempotency key was used for another request. */
   | { readonly type: 'keyReused' }
-  /** The room for idempotency keys is taken by such as are promised to be remembered. */
+  /** The idempotency table is full, and no record is old enough to evict. */
   | { readonly type: 'idempotencyFull' }
-  /** The session, or what it knew of this sequence, is forgotten: the first try may have worked. */
+  /** The session or its cached result was evicted. The first attempt may have committed. */
   | { readonly type: 'sessionExpired' };
 
 export const transactionResultShape = oneOf<TransactionResult>('type', transactionResultVariants);
@@ -45,5 +45,5 @@ export const resultShape = oneOf<Result>('type', {
 
 export const encodeResult = (result: Result): Buffer => encode(resultShape, result);
 
-/** Throws MalformedBytes. */
+/** Throws `MalformedBytes` for invalid bytes. */
 export const decodeResult = (bytes: Uint8Array): Result => decode(resultShape, bytes);

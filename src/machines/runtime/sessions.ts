@@ -4,35 +4,35 @@ import { kept, type PartRule } from '../contract/machine.ts';
 import { type Result, resultShape } from './result.ts';
 import { resultBytes } from './result-memory.ts';
 
-/** Sessions and answers beyond these are forgotten, the longest unused first. */
+/** Limits on sessions and cached results. The least recently used are evicted first. */
 export type SessionLimits = {
   readonly sessionsMax: number;
-  /** Of one session. */
+  /** Maximum number of cached results per session. */
   readonly answersMax: number;
-  /** Of the values in the answers of all sessions. */
+  /** Maximum total size of the values in all cached results. */
   readonly valuesMaxBytes: number;
 };
 
-/** An answer that may be asked for again, and how many bytes of values it carries. */
+/** A result cached for retries, with the size of the values it contains. */
 export type KeptAnswer = { readonly result: Result; readonly valueBytes: number };
 
 export type Session = {
-  /** Answers by sequence, in the order of the log. */
+  /** Cached results by sequence number, in log order. */
   answers: Map<number, KeptAnswer>;
-  /** Sequences below this one are no longer known. */
+  /** Results for sequence numbers below this one have been dropped. */
   floor: number;
-  /** Of the values in its answers. */
+  /** Total size of the values in this session's cached results. */
   valueBytes: number;
 };
 
 /**
- * The frames in which a command that was sent twice takes effect once (Raft dissertation §6.3).
- * The order of the map is the order of last use in the log, so all servers forget the same ones.
+ * Client sessions, which deduplicate retried commands (Raft dissertation §6.3). The map is ordered
+ * by last use in the log, so all replicas evict the same sessions.
  */
 export type Sessions = {
   readonly limits: SessionLimits;
   readonly byId: Map<number, Session>;
-  /** The last of the map. */
+  /** The most recently used session, which is last in `byId`. */
   newest: Session | undefined;
   /** Estimated memory of all kept results, including their values. */
   resultsBytes: number;
@@ -60,10 +60,10 @@ export function openSession(sessions: Sessions, id: number, floor = 0): Session 
   return session;
 }
 
-/** The session, which is in use now; undefined when it is forgotten. */
+/** Returns a session and marks it most recently used. Returns undefined if it was evicted. */
 export function useSession(sessions: Sessions, id: number): Session | undefined {
   const session = sessions.byId.get(id);
-  // Most often it was in use before, too, and stands where it shall.
+  // Fast path: the session is usually the most recently used one already.
   if (session === undefined || session === sessions.newest) return session;
   sessions.byId.delete(id);
   sessions.byId.set(id, session);
@@ -71,13 +71,13 @@ export function useSession(sessions: Sessions, id: number): Session | undefined 
   return session;
 }
 
-/** The answer that the sequence has had already; undefined when the command is new. */
+/** Returns the cached result or `sessionExpired`, or undefined if the command is new. */
 export function earlierAnswer(session: Session | undefined, sequence: number): Result | undefined {
   if (session === undefined || sequence < session.floor) return { type: 'sessionExpired' };
   return session.answers.get(sequence)?.result;
 }
 
-/** Keeps the answer for retries. */
+/** Caches a result for retries. */
 export function rememberAnswer(
   sessions: Sessions,
   session: Session | undefined,
@@ -91,7 +91,7 @@ export function rememberAnswer(
   sessions.resultsBytes += keptBytes(answer);
 }
 
-/** Drops what the client needs no more, and what is too much. */
+/** Drops the results that the client has acknowledged, and any that exceed the limits. */
 export function forgetAnswers(
   sessions: Sessions,
   session: Session | undefined,
@@ -105,7 +105,7 @@ export function forgetAnswers(
     if (sequence >= session.floor && !isOver) break;
     dropAnswer(sessions, session, sequence);
   }
-  // No more are copied than were dropped.
+  // Rebuild the map only if at least half of it was dropped, which amortises the copy.
   if (2 * session.answers.size <= heldCount) session.answers = renewed(session.answers);
   forgetValues(sessions);
 }
@@ -119,7 +119,7 @@ function dropAnswer(sessions: Sessions, session: Session, sequence: number): voi
   session.floor = Math.max(session.floor, sequence + 1);
 }
 
-/** Values are kept as far as there is room; the longest unused sessions lose theirs first. */
+/** Enforces the size limit on cached values, starting with the least recently used session. */
 function forgetValues(sessions: Sessions): void {
   for (const session of sessions.byId.values()) {
     if (sessions.valueBytes <= sessions.limits.valuesMaxBytes) return;
@@ -152,7 +152,7 @@ const keptBytes = (answer: KeptAnswer | undefined): number =>
 
 const answerRow = fields({ sequence: count(), valueBytes: count(), result: resultShape });
 
-/** One row for each session, the longest unused first. */
+/** The snapshot section for sessions, with one row each, least recently used first. */
 export const sessionsPart = (limits: SessionLimits): PartRule<Sessions> =>
   kept({
     row: fields({ id: count(), floor: count(), answers: list(answerRow) }),

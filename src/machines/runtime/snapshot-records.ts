@@ -17,15 +17,14 @@ import {
 import { sessionsPart } from './sessions.ts';
 
 /*
- * The whole state as a sequence of records of bytes, for snapshots and backups: each holds rows of
- * one part of one machine, or of the frame around them. What changes later does not change a
- * capture.
+ * Serializes the replicated state as binary records for snapshots and backups. Each record holds
+ * rows of one section: a state property of a machine, or of the runtime itself.
  */
 
-/** The frame's own number among those of the machines. */
+/** The machine code reserved for the runtime's own sections. */
 const frameCode = 0;
 const nameMaxBytes = 64;
-/** A record ends beyond either; a larger row still goes alone. */
+/** A record ends once it reaches either limit. A row is never split. */
 const recordMaxRows = 1000;
 const recordMaxBytes = 64 * 1024;
 
@@ -44,13 +43,13 @@ const head = fields({
 });
 type Head = ReturnType<typeof head.read>;
 
-/** Whatever else is missing was empty; but there is no state without it. */
+/** The only required section. Any other missing section is treated as empty. */
 const headPart = kept({
   row: head,
   capture: (value: Head) => [value],
   restore: rows => {
     const [only] = rows;
-    if (only === undefined || rows.length > 1) throw new MalformedBytes('no state in its records');
+    if (only === undefined || rows.length > 1) throw new MalformedBytes('the snapshot must contain exactly one state header');
     return only;
   },
 });
@@ -85,9 +84,9 @@ const machineParts = machines.map(({ code, slot, since, parts }) => ({
 
 const isKept = (rule: Rule): rule is PartRule<unknown> => 'row' in rule;
 
-/** Takes hold of the state as it is now; the records may be read at any time later. */
+/** Captures the current state. The records are encoded lazily and ignore later changes. */
 export function captureState(state: ReplicatedState): Iterable<Uint8Array> {
-  assert(state.old === undefined, 'an old state is in old snapshots');
+  assert(state.old === undefined, 'a legacy state cannot be captured in a snapshot');
   const held: { code: number; name: string; rule: PartRule<unknown>; rows: Iterable<unknown> }[] =
     [];
   const hold = (code: number, parts: Parts, values: Readonly<Record<string, unknown>>): void => {
@@ -97,7 +96,7 @@ export function captureState(state: ReplicatedState): Iterable<Uint8Array> {
   };
   hold(frameCode, frameParts(state.limits), frameValues(state));
   for (const { code, slot, since, parts } of machineParts) {
-    // Members that do not know the machine yet must be able to read the rest.
+    // Omit machines above the cluster's feature level, so that older members can read the snapshot.
     if (since > state.level) continue;
     hold(code, parts, state.states[slot.name] as Readonly<Record<string, unknown>>);
   }
@@ -135,7 +134,7 @@ function* recordsOf({
   if (rowCount > 0) yield finished();
 }
 
-/** How many keys of people are in a record, for whoever counts them without reading all of it. */
+/** Counts the keys in a snapshot record from its header, without decoding the rows. */
 export function keysIn(record: Uint8Array): number {
   if (isOldRecord(record)) return keysInOldRecord(record);
   const reader = new ByteReader(record);
@@ -143,7 +142,7 @@ export function keysIn(record: Uint8Array): number {
   return isOfKeys ? reader.count() : 0;
 }
 
-/** Builds a state from the records of another one. */
+/** Rebuilds the replicated state from snapshot records. */
 export class StateBuilder {
   readonly #limits: StateLimits;
   readonly #rows = new Map<string, unknown[]>();
@@ -153,7 +152,7 @@ export class StateBuilder {
     this.#limits = limits;
   }
 
-  /** Throws MalformedBytes; an UnknownKind of it is from a newer version. */
+  /** Throws `MalformedBytes`, or its subclass `UnknownKind` for a record from a newer version. */
   add(record: Uint8Array): void {
     if (isOldRecord(record)) {
       this.#old ??= new OldStateBuilder();
@@ -165,20 +164,20 @@ export class StateBuilder {
     const name = reader.utf8(nameMaxBytes);
     const rule = this.#partsOf(code).find(([known]) => known === name)?.[1];
     if (rule === undefined || !isKept(rule)) {
-      throw new UnknownKind(`a part "${name}" of the unknown machine ${code}`);
+      throw new UnknownKind(`unknown snapshot section "${name}" of state machine ${code}`);
     }
     const rows = this.#rowsOf(code, name);
     for (let left = reader.count(); left > 0; left -= 1) rows.push(rule.row.read(reader));
     reader.end();
   }
 
-  /** Of the commands; known when the first record was added. */
+  /** The snapshot's feature level. Available once the first record has been added. */
   get level(): number {
     const [head] = this.#rowsOf(frameCode, 'head') as readonly Head[];
     return head?.level ?? 0;
   }
 
-  /** The state, once all records were added. Throws MalformedBytes. */
+  /** Returns the state after all records have been added. May throw `MalformedBytes`. */
   finish(): ReplicatedState {
     if (this.#old !== undefined) {
       const { state: old, appliedIndex } = this.#old.finish();
@@ -222,7 +221,7 @@ export class StateBuilder {
     return rows;
   }
 
-  /** What is derived sees what was declared before it. */
+  /** Restores a machine's persisted properties, then derives the others in declaration order. */
   #restored(code: number): object {
     const values: Record<string, unknown> = {};
     for (const [name, rule] of this.#partsOf(code)) {

@@ -15,42 +15,44 @@ import type { ConditionRule, OperationRule } from '../contract/machine.ts';
 import { quotaLevel } from '../contract/memory-estimate.ts';
 import { type Answer, type Condition, machines, type Operation } from './registry.ts';
 
-/** Operations and conditions of one transaction. */
+/** Maximum total number of operations and conditions in one transaction. */
 export const operationsMax = 1000;
-/** A machine has at most so many of each. */
+/** Size of each machine's range of operation and condition codes. Part of the log format. */
 const rulesPerMachine = 128;
 
-/** All of `success` when every condition holds, else all of `failure`; and else nothing at all. */
+/** Atomically runs `success` if every condition holds, and `failure` otherwise. */
 export type Transaction = {
   readonly compare: readonly Condition[];
   readonly success: readonly Operation[];
   readonly failure: readonly Operation[];
 };
 
-/** One operation by itself, whatever is. */
+/** Wraps one operation in an unconditional transaction. */
 export const only = (operation: Operation): Transaction => ({
   compare: [],
   success: [operation],
   failure: [],
 });
 
-/** What has become of a transaction. */
+/** The outcome of a transaction: the results of its operations, or the reason it aborted. */
 export type TransactionResult =
   | {
       readonly type: 'done';
-      /** Which branch was taken. */
+      /** Whether the success branch ran. */
       readonly succeeded: boolean;
       readonly answers: readonly Answer[];
     }
   /**
-   * It has had no effect: the operation at `place` of its branch could not be done, or, without a
-   * place, one of its conditions could not be looked at.
+   * The transaction had no effect. `place` is the index of the failed operation in its branch, or
+   * undefined if a condition could not be evaluated.
    */
   | { readonly type: 'aborted'; readonly place: number | undefined; readonly reason: string };
 
 type Rules<Rule> = ReadonlyMap<string, Rule & { readonly number: number; readonly since: number }>;
 
-/** Rules of one kind by their full names, with their numbers in log entries. */
+/**
+ * Indexes all machines' operations or conditions by qualified name, and assigns their log codes.
+ */
 function rulesOf<Rule extends { readonly code: number; readonly since?: number }>(
   pick: (machine: (typeof machines)[number]) => Readonly<Record<string, Rule>>,
 ): Rules<Rule> {
@@ -71,7 +73,7 @@ const conditionRules = rulesOf<ConditionRule<FieldShapes>>(({ conditions }) => c
 
 function ruleOf<Rule>(rules: ReadonlyMap<string, Rule>, name: string): Rule {
   const rule = rules.get(name);
-  if (rule === undefined) throw new RangeError(`no machine knows "${name}"`);
+  if (rule === undefined) throw new RangeError(`unknown operation or condition "${name}"`);
   return rule;
 }
 
@@ -117,7 +119,7 @@ export const transactionResultVariants: Record<TransactionResult['type'], Varian
   },
 };
 
-/** The level of the command set that a server must have to understand the transaction. */
+/** Returns the feature level that a server needs to apply the transaction. */
 export function levelOf({ compare, success, failure }: Transaction): number {
   let level = 0;
   for (const { on } of compare as readonly { readonly on: string }[])
@@ -128,23 +130,25 @@ export function levelOf({ compare, success, failure }: Transaction): number {
   return level;
 }
 
-/** The highest level of which this version knows something. */
+/** The highest feature level that this version supports. */
 export const knownLevel = Math.max(
   quotaLevel,
   ...machines.map(({ since }) => since),
   ...[...operationRules.values(), ...conditionRules.values()].map(({ since }) => since),
 );
 
-/** What stands in logs.txt for the operation. */
+/** Formats an operation as a line of logs.txt. */
 export const operationText = (operation: Operation): string =>
   ruleOf(operationRules, operation.op).text(operation);
 
-/** Makes the transaction in a draft that nobody has used before. The draft is not committed. */
+/**
+ * Runs a transaction in a fresh draft. The caller must commit the draft if the result is `done`.
+ */
 export function transact(
   draft: Draft,
   { compare, success, failure }: Transaction,
 ): TransactionResult {
-  // Of the operation that is applied; none while it compares.
+  // Index of the current operation. Undefined while the conditions are evaluated.
   let place: number | undefined;
   try {
     draft.succeeded = compare.length === 0 || compare.every(condition => holds(draft, condition));
@@ -164,7 +168,9 @@ export function transact(
 const holds = (draft: Draft, condition: Condition): boolean =>
   ruleOf(conditionRules, (condition as { on: string }).on).holds(draft, condition);
 
-/** An answer is made anew for each operation, so its kind is put into it and not into a copy. */
+/**
+ * Applies an operation. Its result is a fresh object, so `op` is added in place to avoid a copy.
+ */
 function operate(draft: Draft, operation: Operation): Answer {
   const answer: Record<string, unknown> = ruleOf(operationRules, operation.op).apply(
     draft,

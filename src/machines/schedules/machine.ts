@@ -24,7 +24,7 @@ export const schedulesSlot: Slot<SchedulesState, 'schedules'> = {
 };
 
 const schedulesMax = 10_000;
-/** Of one schedule that are made up for together. */
+/** Maximum number of missed occurrences of one schedule that fire together. */
 export const slotsPerFireMax = 100;
 
 const put = operation({
@@ -39,8 +39,8 @@ const put = operation({
     draft.demand(known !== undefined || schedules.size < schedulesMax, 'tooManySchedules');
     const { fires = [] } = known ?? {};
     const job = { queue, type, group, payload, priority, ttlMs, rules };
-    // What would have been due before does not come now. But who puts his schedules at each start
-    // must not begin to wait anew each time.
+    // A new timing starts now and fires no past occurrences. An unchanged timing keeps its
+    // progress, so an application that puts its schedules at every startup does not reset them.
     const isSameTiming = known !== undefined && isSame(known.timing, timing);
     const throughMs = isSameTiming ? known.throughMs : draft.at.wallMs;
     const scheduled = { id, timing, ...job, missed, overlap, throughMs, fires };
@@ -67,7 +67,7 @@ const remove = operation({
   text: ({ id }) => `UNSCHEDULE ${quoted(id)}`,
 });
 
-/** The leader has seen that it is time. A slot that is past already fires no more. */
+/** Proposed by the leader when occurrences are due. Those already processed are ignored. */
 const fire = operation({
   code: 3,
   takes: { id: scheduleId, slotsMs: list(count(), { max: slotsPerFireMax }), throughMs: count() },
@@ -89,7 +89,7 @@ const fire = operation({
   text: ({ id, slotsMs }) => `FIRE ${quoted(id)} ${slotsMs.join(' ')}`,
 });
 
-/** The newest fires; and the last one that made a job, however many were skipped since. */
+/** Appends to the bounded run history. The last run that created a job is always retained. */
 function withFire(fires: Scheduled['fires'], fire: Scheduled['fires'][number]): Scheduled['fires'] {
   const all = [...fires, fire];
   if (all.length <= firesKept) return all;
@@ -112,7 +112,7 @@ const addOne = (draft: Draft, scheduled: Scheduled): number => {
 
 const pageMax = 1000;
 
-/** By id, from one on. */
+/** Lists schedules in ID order, starting at `start`. */
 const page = query({
   takes: { start: optional(scheduleId), limit: count({ min: 1, max: pageMax }) },
   gives: { schedules: list(scheduledShape), next: optional(scheduleId), count: count() },
@@ -132,14 +132,14 @@ const get = query({
   answer: ({ schedules }: SchedulesState, { id }) => ({ found: schedules.get(id) }),
 });
 
-/** Jobs that are made again and again, each slot once. */
+/** The state machine for recurring jobs. Each occurrence fires at most once. */
 export const schedules = machine(schedulesSlot, {
   code: 5,
   since: 2,
   operations: { put, remove, fire },
   conditions: {},
   queries: { list: page, get },
-  // Only the leader reads calendars: time zones may be others elsewhere.
+  // Only the leader evaluates cron patterns, because time zone data may differ between servers.
   due: nothingDue,
   leaseEnded: noLeases,
   parts: {

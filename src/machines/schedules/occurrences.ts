@@ -1,7 +1,7 @@
 import type { Calendar } from '../../common/platform/calendar.ts';
 import type { Recurrence } from './schedule.ts';
 
-/** The first slot of a schedule behind a moment; undefined: none comes any more. */
+/** Returns the first occurrence after `atMs`, or undefined if there is none. */
 export function slotAfter(
   timing: Recurrence,
   atMs: number,
@@ -15,8 +15,8 @@ const firstSpanMs = 60_000;
 const growth = 8;
 
 /**
- * The newest slots of a schedule that lie behind one moment and not behind another, `max` at most.
- * Whoever was away for a year has no need to count all its seconds: looks back from the end.
+ * Returns the latest `max` occurrences in `(throughMs, nowMs]`. It searches backwards in growing
+ * windows, so a year of downtime does not require enumerating every occurrence.
  */
 export function slotsBetween(
   timing: Recurrence,

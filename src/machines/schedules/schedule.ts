@@ -20,11 +20,11 @@ import {
 
 export const scheduleId = text({ min: 1, max: nameMaxBytes });
 
-/** When it is time; by the clocks of people, which the leader has. */
+/** When a schedule fires, by the leader's wall clock. */
 export type Recurrence =
-  /** As cron writes it, with seconds or without, in a time zone (`Europe/Rome`). */
+  /** A cron pattern with optional seconds, in an IANA time zone such as `Europe/Rome`. */
   | { readonly type: 'cron'; readonly pattern: string; readonly timezone: string }
-  /** From when it was made, or changed, on. */
+  /** A fixed interval, counted from when the timing was set. */
   | { readonly type: 'every'; readonly everyMs: number };
 const timingShape = oneOf<Recurrence>('type', {
   cron: {
@@ -37,7 +37,7 @@ const timingShape = oneOf<Recurrence>('type', {
   every: { code: 2, shape: fields({ everyMs: span }) },
 });
 
-/** What somebody wants done again and again. */
+/** A schedule's definition: its timing and the job to create. */
 export const scheduleFields = {
   timing: timingShape,
   queue: queueName,
@@ -47,26 +47,26 @@ export const scheduleFields = {
   priority: optional(count({ max: priorityMax })),
   ttlMs: optional(span),
   rules: optional(rulesGivenShape),
-  /** Of those for which nobody led, or the clock had leapt over them. */
+  /** How many of the occurrences missed during an outage or a clock jump should still fire. */
   missed: word('skip', 'one', 'all'),
-  /** Whether a job is made while the last one of the schedule is not at rest. */
+  /** Whether to create a job while the schedule's previous job is unfinished. */
   overlap: word('allow', 'skip'),
 };
 export const firesKept = 10;
 
-/** A moment of a schedule at which a job was due. Wall time. */
+/** One run of a schedule. `slotMs` is the wall-clock time at which it was due. */
 export const fireShape = fields({
   slotMs: count(),
-  /** Undefined: the last one was not at rest. */
+  /** Number of the created job. Undefined if the run was skipped to avoid an overlap. */
   job: optional(count({ min: 1 })),
 });
 
 export const scheduledShape = fields({
   id: scheduleId,
   ...scheduleFields,
-  /** Nothing up to here is to come any more: so no slot fires twice, whoever leads. */
+  /** Occurrences up to this time are processed, so none fires twice after a leader change. */
   throughMs: count(),
-  /** The newest last. */
+  /** Recent runs, oldest first. */
   fires: list(fireShape, { max: firesKept }),
 });
 export type Scheduled = ValueOf<typeof scheduledShape>;

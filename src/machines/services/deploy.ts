@@ -21,17 +21,17 @@ import { changeFleet } from './update.ts';
 
 const deploymentsMax = 1000;
 const instancesMax = 10_000;
-/** Who has asked for it, for people. */
+/** The requester's name, for display. */
 export const by = text({ max: 100 });
 
-/** Where each instance of a deployment is; the first of them, when there are very many. */
+/** The placement of a deployment's first 100 instances. */
 const placed = list(
   fields({
     unit: serviceName,
     instance: serviceName,
-    /** Undefined: it waits, and the message says why. */
+    /** Undefined if the instance is pending; `message` gives the reason. */
     node: optional(nodeName),
-    /** The load of the node, as the decision knew it. */
+    /** The node's load level at the time of placement. */
     level: count(),
     message: byteString({ max: messageMaxBytes }),
   }),
@@ -49,7 +49,7 @@ function placedOf(draft: Draft, name: string): ValueOf<typeof placed> {
   return found;
 }
 
-/** What somebody wants to run. */
+/** The desired state of a deployment. */
 export const wantedFields = {
   name: serviceName,
   units: list(unitShape, { max: unitsMax }),
@@ -63,7 +63,10 @@ type WantedDeployment = {
   readonly by: string;
 };
 
-/** What runs of the deployment is to be this; units that are as before go on. Throws Aborted. */
+/**
+ * Sets a deployment's desired state, and returns whether it changed. Unchanged units keep running.
+ * May throw `Aborted`.
+ */
 export function deployIn(fleet: Fleet, { name, units, source, by }: WantedDeployment): boolean {
   const known = fleet.deployment(name);
   if (new Set(units.map(unit => unit.name)).size < units.length) throw new Aborted('doubleUnit');
@@ -71,7 +74,7 @@ export function deployIn(fleet: Fleet, { name, units, source, by }: WantedDeploy
   if (others.length >= deploymentsMax) throw new Aborted('tooManyDeployments');
   demandPorts(fleet, name, units);
   for (const { driver } of units) demandDriver(fleet, driver);
-  // What goes back to what it was before may run yet.
+  // Also match the previous plan, because on a rollback its instances may still be running.
   const knownUnits = [known?.plan, known?.before].flatMap(plan => plan?.units ?? []);
   const plan: Plan = {
     source,
@@ -88,7 +91,7 @@ export function deployIn(fleet: Fleet, { name, units, source, by }: WantedDeploy
   return true;
 }
 
-/** Throws Aborted when all nodes are there, and none of them can ever run it as it is. */
+/** Aborts if every agent has reported its drivers and none supports this one. */
 function demandDriver(fleet: Fleet, driver: string): void {
   const said = fleet.nodes().flatMap(({ standing }) => (standing === undefined ? [] : standing));
   const isSettled = said.length > 0 && said.every(({ drivers }) => drivers.length > 0);
@@ -98,7 +101,7 @@ function demandDriver(fleet: Fleet, driver: string): void {
   throw new Aborted(`noDriver ${driver} ${note}`.trimEnd());
 }
 
-/** Throws Aborted when there would be more instances than all servers together take. */
+/** Aborts if the plan would exceed the cluster-wide instance limit. */
 function demandRoom(fleet: Fleet, name: string, plan: Plan): void {
   const others = fleet.deployments().filter(other => other.name !== name);
   const plans = [...others.map(other => other.plan), plan];
@@ -109,7 +112,7 @@ function demandRoom(fleet: Fleet, name: string, plan: Plan): void {
 const sizeOf = ({ units }: Plan): number =>
   units.reduce((sum, { unit: { replicas } }) => sum + replicas, 0);
 
-/** How many there are changes nothing for each of them. */
+/** Whether two units are equal apart from their replica count. */
 function runTheSame(one: Unit, other: Unit): boolean {
   const alike = { ...other, replicas: one.replicas };
   return encode(unitShape, one).equals(encode(unitShape, alike));
@@ -134,7 +137,7 @@ export const deploy = operation({
     `DEPLOY ${[name, ...units.map(unit => unit.name)].map(quoted).join(' ')} BY ${quoted(who)}`,
 });
 
-/** All that runs of it ends. */
+/** Removes a deployment and stops its instances. */
 export const remove = operation({
   code: 2,
   takes: { name: serviceName, by },
@@ -153,7 +156,7 @@ function deploymentIn(fleet: Fleet, name: string): Deployment {
   return known;
 }
 
-/** Changes the units of a deployment that hold the service, or all of them. */
+/** Updates the units that contain `service`, or all units if it is undefined. */
 function changeUnits(
   draft: Draft,
   { name, service, by: who }: { name: string; service: string | undefined; by: string },
@@ -167,7 +170,7 @@ function changeUnits(
     const units = plan.units.map(one => (isMeant(one.unit) ? change(fleet, one) : one));
     const changed = { ...plan, units };
     demandRoom(fleet, name, changed);
-    // To start the same anew is nothing to go back from.
+    // A restart does not replace the rollback target.
     const isOther = units.some(
       ({ unit }, place) => unit.replicas !== plan.units[place]?.unit.replicas,
     );
@@ -196,7 +199,7 @@ const scale = operation({
     `SCALE ${quoted(name)} ${quoted(service)} ${replicas} BY ${quoted(who)}`,
 });
 
-/** Every instance is replaced by a new one, one after the other. */
+/** Performs a rolling restart by giving the units a new version. */
 const restart = operation({
   code: 4,
   takes: { name: serviceName, service: optional(serviceName), by },
@@ -209,7 +212,7 @@ const restart = operation({
     `RESTART ${quoted(name)} ${quoted(service)} BY ${quoted(who)}`,
 });
 
-/** It is what it was before the last change; and once more, what it is now. */
+/** Swaps the current and previous plans, so a second rollback undoes the first. */
 const rollBack = operation({
   code: 5,
   takes: { name: serviceName, by },

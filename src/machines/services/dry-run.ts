@@ -8,18 +8,18 @@ import { becomeWell } from './lifecycle.ts';
 import { settle } from './reconcile.ts';
 import { decisionShape, type ServicesState } from './state.ts';
 
-/** Nobody else is served meanwhile: so many instances are looked at, then it is enough. */
+/** Maximum instance visits in a dry run, because the server is blocked while it runs. */
 const looksMax = 20_000;
 
-/** What would come of it if somebody wanted that now, and nothing else happened. */
+/** Simulates a deployment without changing the state, assuming that every instance starts. */
 export const plan = query({
   takes: wantedFields,
   gives: {
     isChanged: flag,
     decisions: list(decisionShape),
-    /** What ends, and has no successor. */
+    /** Instances that would stop without a replacement. */
     ends: list(instanceShape),
-    /** False: it would go on like that. */
+    /** False if the simulation reached its work limit before the rollout finished. */
     isWhole: flag,
   },
   answer: (state: ServicesState, wanted, { nowMs, wallMs }: QueryView) => {
@@ -49,7 +49,7 @@ const placeOf = ({ unit, replica }: Instance): string => `${unit}/${replica}`;
 
 const starting: readonly InstanceState[] = ['starting', 'running'];
 
-/** Lets what starts be well, and what is to end be gone, until nothing moves; was it so far? */
+/** Simulates successful starts and stops. Returns whether the rollout finished within the limit. */
 function playOut(fleet: Fleet, name: string): boolean {
   for (let looks = 0; looks < looksMax; looks += fleet.instances().length) {
     settle(fleet);

@@ -25,41 +25,41 @@ import {
 } from './state.ts';
 import type { Unit } from './unit.ts';
 
-/** A unit of a deployment, as it is wanted now. */
+/** The desired specification and version of one unit of a deployment. */
 export type Wanted = {
   readonly deployment: string;
   readonly unit: Unit;
   readonly version: number;
 };
 
-/** Where an instance should run. */
+/** Preferences and restrictions for placing an instance. */
 export type Hints = {
-  /** There, if it is possible. */
+  /** Use this node if possible. */
   readonly prefers?: string | undefined;
-  /** Elsewhere, if it is possible. */
+  /** Avoid this node if possible. */
   readonly avoids?: string | undefined;
-  /** There or nowhere. */
+  /** Use this node or none. */
   readonly only?: string | undefined;
-  /** Anywhere but there. */
+  /** Never use this node. */
   readonly leaves?: string | undefined;
-  /** It will have ended by then: what it takes is free. */
+  /** An instance that stops first, so its resources count as free. */
   readonly after?: Instance | undefined;
 };
 
-/** All that runs, and all that it runs on, as a transaction or the passing of time makes it. */
+/** A working copy of the services state (deployments, instances and nodes) for one operation. */
 export class Fleet {
   readonly at: Pick<Moment, 'nowMs' | 'wallMs' | 'term'>;
   readonly #nextToken: () => number;
   #state: ServicesState;
-  /** What was decided here, in order. */
+  /** The placement decisions made through this object, in order. */
   readonly decisions: Decision[] = [];
-  /** Deployments to which something has happened, or to one of their instances. */
+  /** Deployments whose plan or instances have changed. */
   readonly touched = new Set<string>();
-  /** What is on each node; counted when first asked for, and kept from then on. */
+  /** Resource usage per node, computed lazily and then updated incrementally. */
   #tallies: Map<string, Tally> | undefined;
-  /** Who is to take whose place; gathered when first asked for, and kept from then on. */
+  /** Maps an instance ID to its replacement's ID. Computed lazily, then updated incrementally. */
   #successors: Map<string, string> | undefined;
-  /** By deployment, the instances whose units were not what they are now; gathered when needed. */
+  /** IDs of obsolete instances by deployment, computed lazily. See `isObsolete`. */
   readonly #obsolete = new Map<string, readonly string[]>();
   #all: readonly Instance[] | undefined;
 
@@ -73,7 +73,7 @@ export class Fleet {
     this.#nextToken = nextToken;
   }
 
-  /** What has been made of the state. */
+  /** Returns the updated state. */
   finish(): ServicesState {
     return { ...this.#state, nextDueMs: firstDue(this.instances()) };
   }
@@ -94,7 +94,7 @@ export class Fleet {
     return this.#state.instances.get(id);
   }
 
-  /** In the order of their names. */
+  /** Returns all instances in ID order. */
   instances(): readonly Instance[] {
     this.#all ??= Array.from(this.#state.instances.entries(), ([, instance]) => instance);
     return this.#all;
@@ -118,8 +118,8 @@ export class Fleet {
   }
 
   /**
-   * An instance that was of another unit, or whose unit has other services now, and still runs a
-   * service of this one: there would be two of it, on the same volume.
+   * Finds an obsolete instance that may still run one of the unit's services. Starting the unit
+   * before it stops would run that service twice on the same volume.
    */
   holderOf({ deployment, unit }: Wanted): Instance | undefined {
     const all = this.#obsoleteOf(deployment).map(id => this.instance(id));
@@ -138,7 +138,7 @@ export class Fleet {
     return found;
   }
 
-  /** Nothing can take its place: no unit has the services that it runs. */
+  /** Whether the instance's unit has been removed or now contains different services. */
   isObsolete(one: Instance): boolean {
     const planned = this.plannedFor(one);
     return planned === undefined || !isKin(one, planned.unit);
@@ -146,7 +146,7 @@ export class Fleet {
 
   setNode(node: ServiceNode): void {
     this.#state = { ...this.#state, nodes: this.#state.nodes.with(node.name, node) };
-    // What its load shows already counts no more.
+    // Recount usage, because the node's reported load may now include recently placed instances.
     this.#tallies = undefined;
   }
 
@@ -170,7 +170,7 @@ export class Fleet {
     return this.#nextToken();
   }
 
-  /** Puts it in the place of what it was. */
+  /** Inserts or updates an instance. */
   set(instance: Instance): void {
     const before = this.instance(instance.id);
     const isOther = before?.state !== instance.state;
@@ -185,7 +185,7 @@ export class Fleet {
     this.#state = { ...this.#state, instances, changes: this.#state.changes + 1 };
   }
 
-  /** Nothing runs of it any more; whoever was to take its place has it. */
+  /** Removes an instance that has stopped. Its successor, if any, takes over the replica. */
   forget(instance: Instance): void {
     this.#count(instance, -1);
     this.touched.add(instance.deployment);
@@ -197,7 +197,7 @@ export class Fleet {
     if (successor !== undefined) this.set({ ...successor, replaces: undefined });
   }
 
-  /** Who is to take its place. */
+  /** Returns the instance that is replacing this one, if any. */
   successorOf({ id }: Instance): Instance | undefined {
     this.#successors ??= new Map(
       this.instances().flatMap(one => (one.replaces === undefined ? [] : [[one.replaces, one.id]])),
@@ -205,7 +205,7 @@ export class Fleet {
     return this.instance(this.#successors.get(id) ?? '');
   }
 
-  /** A new instance of the unit, which nobody has yet. */
+  /** Creates a pending instance of a unit, without storing or placing it. */
   add({ deployment, unit, version }: Wanted, replica: number, replaces?: Instance): Instance {
     const id = nameFor(this.#nextToken(), name => this.instance(name) !== undefined);
     return {
@@ -227,7 +227,7 @@ export class Fleet {
     };
   }
 
-  /** Where the instance would go. */
+  /** Scores the nodes for a replica without placing it. */
   judge(wanted: Wanted, replica: number, { after, ...hints }: Hints = {}): Placing {
     this.#counted();
     this.#count(after, -1);
@@ -251,7 +251,7 @@ export class Fleet {
     return this.#judge(wanted, replica, () => true);
   }
 
-  /** Gives the instance, which runs nowhere, to a node; or it waits, and says why. */
+  /** Assigns an idle instance to the best node, or leaves it pending with the reason. */
   place(wanted: Wanted, instance: Instance, why: string, hints: Hints = {}): void {
     const holder = this.holderOf(wanted);
     const { scores, best } =
@@ -265,7 +265,7 @@ export class Fleet {
     const idle = { ...instance, version, services, needs, addresses: [], comesFrom: undefined };
     if (best === undefined) {
       const reasons = holder === undefined ? messageOf(reasonsIn(scores)) : held;
-      // Its volume is where that one is.
+      // Prefer the conflicting instance's node, which holds the volume.
       const isBound = unit.order === 'stopFirst' && instance.prefers === undefined;
       const prefers = isBound ? holder?.node : instance.prefers;
       const isKnown = this.instance(id)?.state === 'pending' && message === reasons;
@@ -277,14 +277,14 @@ export class Fleet {
     }
     const epoch = this.#nextToken();
     const dueAtMs = this.at.nowMs + unit.startMaxMs;
-    // Why it had to wait is no news any more; why it had ended is.
+    // Clear the reason for pending, but keep the message of an earlier failure.
     const news = instance.state === 'pending' ? utf8BytesOf('') : message;
     const placed = { ...idle, node: best, epoch, message: news, starts: starts + 1 };
     this.set({ ...placed, state: 'starting', dueAtMs });
     this.decide(instance, { from, to: best, why, scores });
   }
 
-  /** Remembers what was decided; the oldest decisions are forgotten. */
+  /** Records a placement decision in the bounded history. */
   decide(
     { deployment, unit, id }: Instance,
     what: Pick<Decision, 'from' | 'to' | 'why' | 'scores'>,
@@ -299,13 +299,13 @@ export class Fleet {
     this.#state = { ...this.#state, decisions: newest(all, decisionsKept), decided: number };
   }
 
-  /** What an instance should run, and in which version; undefined: it is not wanted any more. */
+  /** Returns the desired unit and version for an instance, or undefined if the unit was removed. */
   plannedFor({ deployment, unit: name }: Pick<Instance, 'deployment' | 'unit'>) {
     const units = this.deployment(deployment)?.plan.units;
     return units?.find(({ unit }) => unit.name === name);
   }
 
-  /** Whoever leads has told so. */
+  /** Records the leader of the current term. */
   setLeader(node: string): void {
     const { term } = this.at;
     if (this.#state.leaders.has(numberKey(term))) return;
@@ -338,16 +338,16 @@ export class Fleet {
 
 const held = utf8BytesOf('what ran its services before has to end first');
 
-/** Without the oldest, when one has come that is too many. */
+/** Drops the oldest entry if the map has more than `max` entries. */
 function newest<Value extends object>(all: PersistentMap<Value>, max: number) {
   const [[oldest] = ['']] = all.size > max ? all.entries() : [];
   return all.without(oldest);
 }
 
-/** Words for people, of which as much is kept as there is room for. */
+/** Encodes an instance message, truncated to the size limit. */
 export const messageOf = (text: string) => utf8BytesOf(cutText(text, messageMaxBytes));
 
-/** What speaks against each node, when none can take it. */
+/** Explains why no node is eligible. The text is replicated state and must not be reworded. */
 export const reasonsIn = (scores: readonly NodeScore[]): string =>
   scores.length === 0
     ? 'no server runs services'

@@ -1,4 +1,4 @@
-/* Names that people can tell apart, and say to each other. */
+/* Generates readable instance names. The word lists affect replicated state and must not change. */
 
 const qualities =
   'able aged airy bold brave brief bright brisk broad calm clear clever cosy crisp curly dapper ' +
@@ -18,13 +18,13 @@ const things =
   'swan thistle tiger tulip valley violet walnut willow wren';
 const words = { qualities: qualities.split(' '), things: things.split(' ') };
 
-/** A name that is free: the same on every server for the same number. */
+/** Derives an unused name deterministically from a number. */
 export function nameFor(number: number, isTaken: (name: string) => boolean): string {
   for (let turn = number; ; turn += 1) {
     const quality = words.qualities[turn % words.qualities.length];
     const thing = words.things[(turn * 7) % words.things.length];
     const digits = Math.floor(turn / words.qualities.length) % 10;
-    // More instances than such names: the number tells them apart.
+    // After 1000 collisions, use the full counter as the suffix to guarantee a free name.
     const end = turn - number < 1000 ? digits : turn;
     const name = `${quality}-${thing}-${end}`;
     if (!isTaken(name)) return name;

@@ -12,32 +12,32 @@ import { needsShape, nodeName, serviceName, type Unit, unitsMax } from './unit.t
 
 export const messageMaxBytes = 4 * 1024;
 
-/** In snapshots by place. */
+/** Snapshots store the array index, so do not reorder. */
 export const instanceStates = [
-  /** No node can take it; it says why. */
+  /** The instance cannot be placed yet; its `message` gives the reason. */
   'pending',
-  /** A node has it, and nobody has heard more. */
+  /** Assigned to a node whose agent has not reported on it yet. */
   'starting',
-  /** It runs, and is not known to be well. */
+  /** Running, but not yet reported healthy. */
   'running',
   'healthy',
   'unhealthy',
-  /** It was not well in time: its node is to end it, and then it has failed. */
+  /** Did not become healthy in time. The agent must stop it, and it then counts as failed. */
   'overdue',
-  /** It has ended, and waits for its next start. */
+  /** Exited and waiting for a restart. */
   'failed',
-  /** It has ended, and is not started again. */
+  /** Exited and will not be restarted. */
   'stopped',
-  /** Another one has its place; who is connected to it may go on for a while. */
+  /** Receives no new connections. Existing connections may finish. */
   'draining',
-  /** Its node is to end it. */
+  /** The agent must stop the instance. */
   'stopping',
 ] as const;
 export type InstanceState = (typeof instanceStates)[number];
 
-/** `host:port`, as programs on the node itself reach it. */
+/** A `host:port` address that is reachable from the node itself. */
 export const placeOnNode = text({ min: 1, max: 300 });
-/** Where a port of a service is to be reached, as long as the instance runs. */
+/** The node-local address of a service's port while the instance runs. */
 export const addressShape = fields({
   service: serviceName,
   port: count({ min: 1, max: 65_535 }),
@@ -47,51 +47,51 @@ export const addressesMax = 1000;
 export const addresses = list(addressShape, { max: addressesMax });
 
 export const instanceShape = fields({
-  /** Two words and a number, for people. */
+  /** A generated name such as `brave-otter-3`. */
   id: serviceName,
   deployment: serviceName,
   unit: serviceName,
-  /** Which of its replicas it is, from 0 on. */
+  /** Zero-based replica index within the unit. */
   replica: count(),
-  /** The version of its unit that it runs. */
+  /** The unit version that the instance runs. */
   version: count(),
-  /** What it runs: a service may come into another unit. */
+  /** The services that the instance runs. A later plan may group them into different units. */
   services: list(serviceName, { max: unitsMax }),
   state: word(...instanceStates),
-  /** Undefined while no node has it. */
+  /** Undefined while the instance is not assigned to a node. */
   node: optional(nodeName),
-  /** Grows with every start in the cluster: what comes with an older one counts no more. */
+  /** Fencing token that increases with every start. Reports with an older epoch are ignored. */
   epoch: count(),
   needs: needsShape,
-  /** Where it shall run, if it can. */
+  /** The preferred node for placement. */
   prefers: optional(nodeName),
-  /** Log time at which its state ends, or its successor may be tried again; 0: neither. */
+  /** Log time at which the state times out or a replacement may be retried, or 0 for neither. */
   dueAtMs: count(),
-  /** The instance whose place it takes, until that one is gone. */
+  /** ID of the instance being replaced, until that instance is removed. */
   replaces: optional(serviceName),
-  /** Where the one ran whose place it takes, when that had to end first; the message says why. */
+  /** The predecessor's node in a stop-first replacement. `message` gives the reason. */
   comesFrom: optional(nodeName),
-  /** In a row: its own, or those of successors that never took its place. */
+  /** Consecutive failures of this instance or of its attempted replacements. */
   failures: count(),
-  /** How often it was given to a node. */
+  /** Number of times the instance has been assigned to a node. */
   starts: count(),
   addresses,
-  /** Why it waits, has ended, or goes on as it was. For people. */
+  /** Explains why the instance is pending, has exited, or could not be replaced. */
   message: byteString({ max: messageMaxBytes }),
-  /** Wall time, for people. */
+  /** Wall-clock time of the last state change. */
   changedAtMs: count(),
 });
 export type Instance = ValueOf<typeof instanceShape>;
 
-/** It is on its way out, whatever its successor does. */
+/** Whether the instance is shutting down, regardless of what happens to its successor. */
 export const isLeaving = ({ state }: Pick<Instance, 'state'>): boolean =>
   state === 'draining' || state === 'stopping';
 
 const idleStates: readonly InstanceState[] = ['pending', 'failed', 'stopped'];
-/** Its node has it, or may have it: no other may run in its place. */
+/** Whether the instance may be running on its node, so that restarting it elsewhere is unsafe. */
 export const mayRun = ({ state }: Pick<Instance, 'state'>): boolean => !idleStates.includes(state);
 
-/** Whether it runs what a unit runs now, in whatever version. */
+/** Whether the instance runs exactly the unit's services, in any version. */
 export const isKin = ({ services }: Pick<Instance, 'services'>, unit: Unit): boolean =>
   services.length === unit.services.length &&
   services.every(service => unit.services.includes(service));

@@ -4,18 +4,18 @@ import { type Instance, isLeaving, mayRun } from './instance.ts';
 import type { ServiceNode } from './node.ts';
 import { drainMsOf } from './unit.ts';
 
-/** The next start comes after a second, then after twice as long each time, up to a minute. */
+/** Restart backoff starts at one second and doubles up to one minute. */
 const firstPauseMs = 1000;
 const pauseMaxMs = 60_000;
-/** What was well for as long as the longest pause has no past. */
+/** An instance that stays healthy for this long has its failure count reset. */
 const soundMs = pauseMaxMs;
-/** After so many failures in a row on one node, another one has its turn. */
+/** After this many consecutive failures, the instance is tried on another node. */
 const failuresPerNode = 3;
-/** Whoever has given something up is heard again by then, or has said that it goes. */
+/** Time to wait for an agent that gave up an instance to reconnect or announce its shutdown. */
 const returnMs = 2000;
 const whyMaxBytes = 200;
 
-/** What an instance runs; undefined: it is not wanted any more. */
+/** Returns the desired unit for an instance, or undefined if the unit was removed. */
 export function wantedOf(fleet: Fleet, one: Instance): Wanted | undefined {
   const planned = fleet.plannedFor(one);
   return planned && { deployment: one.deployment, ...planned };
@@ -24,7 +24,7 @@ export function wantedOf(fleet: Fleet, one: Instance): Wanted | undefined {
 const pauseAfter = (failures: number): number =>
   Math.min(pauseMaxMs, firstPauseMs * 2 ** Math.min(failures - 1, 10));
 
-/** It is well: whoever had its place before may go. */
+/** Marks an instance healthy and drains the instance that it replaces. */
 export function becomeWell(fleet: Fleet, one: Instance, addresses: Instance['addresses']): void {
   fleet.set({ ...one, state: 'healthy', dueAtMs: 0, addresses, message: messageOf('') });
   const before = one.replaces === undefined ? undefined : fleet.instance(one.replaces);
@@ -33,15 +33,15 @@ export function becomeWell(fleet: Fleet, one: Instance, addresses: Instance['add
   drain(fleet, before, unit === undefined ? 0 : drainMsOf(unit));
 }
 
-/** It gets no new connections, and is to end when those that it has had their time. */
+/** Stops routing new connections to an instance, and stops the instance after `drainMs`. */
 export function drain(fleet: Fleet, one: Instance, drainMs: number): void {
   const dueAtMs = drainMs === 0 ? 0 : fleet.at.nowMs + drainMs;
   fleet.set({ ...one, state: drainMs === 0 ? 'stopping' : 'draining', dueAtMs });
 }
 
 /**
- * What was tried in vain was of another plan, or for another reason: what serves is replaced at
- * once if it has to be. One that is unwell gets no more time to recover, and goes on saying why.
+ * Clears failure counts after the plan or the reason to move has changed, so that replacement can
+ * start without backoff. An unhealthy instance keeps its recovery deadline and its message.
  */
 export function forgetFailures(fleet: Fleet, isMeant: (one: Instance) => boolean): void {
   for (const one of fleet.instances().filter(isMeant)) {
@@ -51,14 +51,14 @@ export function forgetFailures(fleet: Fleet, isMeant: (one: Instance) => boolean
   }
 }
 
-/** It runs, and answers as it should not. It has as long to recover as it had to start. */
+/** Marks an instance unhealthy. It has `startMaxMs` to recover. */
 export function becomeUnwell(fleet: Fleet, one: Instance, message: ByteString): void {
   const { startMaxMs } = wantedOf(fleet, one)?.unit ?? { startMaxMs: 0 };
   const dueAtMs = one.state === 'unhealthy' ? one.dueAtMs : fleet.at.nowMs + startMaxMs;
   fleet.set({ ...one, state: 'unhealthy', dueAtMs, message });
 }
 
-/** Nothing runs of it any more, for whatever reason. */
+/** Handles an instance's exit according to its restart policy. */
 export function noteEnd(
   fleet: Fleet,
   one: Instance,
@@ -77,7 +77,7 @@ export function noteEnd(
       giveUp(fleet, one, before, textOf(message));
       return;
     }
-    // It was short, and has done its work before anybody saw it well.
+    // The replacement completed successfully before it was ever reported healthy.
     drain(fleet, before, drainMsOf(wanted.unit));
   }
   const isForGood = restart === 'never' || isDone;
@@ -92,11 +92,11 @@ export function noteEnd(
   fleet.set({ ...ended, state: 'failed', failures, dueAtMs });
 }
 
-/** It is unwell, and has until then to become well again. */
+/** Whether the instance is unhealthy and has a recovery deadline. */
 const isWaitingToRecover = ({ state, dueAtMs }: Instance): boolean =>
   state === 'unhealthy' && dueAtMs > 0;
 
-/** A successor has come to nothing: the one that serves goes on, and it is tried again later. */
+/** Discards a failed replacement. The old instance keeps serving until a retry after backoff. */
 function giveUp(fleet: Fleet, one: Instance, before: Instance, message: string): void {
   fleet.forget(one);
   const failures = before.failures + 1;
@@ -108,13 +108,13 @@ function giveUp(fleet: Fleet, one: Instance, before: Instance, message: string):
   fleet.decide(one, { from: one.node, to: before.node, why, scores: [] });
 }
 
-/** The state of the instance has lasted for as long as it may. */
+/** Handles the expiry of an instance's timer. */
 export function endState(fleet: Fleet, one: Instance): void {
   const wanted = wantedOf(fleet, one);
   switch (one.state) {
     case 'failed': {
       if (wanted === undefined) break;
-      // One that must not run twice may have a volume there.
+      // A stop-first unit stays on its node, because it may have a volume there.
       const isFree = wanted.unit.order === 'startFirst';
       const isOverThere = isFree && one.failures % failuresPerNode === 0;
       const hints = isOverThere ? { avoids: one.node } : { prefers: one.node };
@@ -124,7 +124,7 @@ export function endState(fleet: Fleet, one: Instance): void {
     case 'starting':
     case 'running':
     case 'unhealthy':
-      // It may run yet: nobody may take its place before its node has ended it.
+      // The instance may still be running, so it must not restart until its agent has stopped it.
       fleet.set({ ...one, state: 'overdue', dueAtMs: 0 });
       return;
     case 'draining':
@@ -136,17 +136,17 @@ export function endState(fleet: Fleet, one: Instance): void {
   fleet.set({ ...one, dueAtMs: 0 });
 }
 
-/** Nothing runs on the node any more: it has had the time to see to that. */
+/** Marks a node lost and reschedules its instances. The node must have stopped them by now. */
 export function loseNode(fleet: Fleet, node: ServiceNode): void {
   fleet.setNode({ ...node, isLost: true });
   for (const { id } of fleet.instances().filter(one => one.node === node.name)) {
-    // What became of the one before may have changed it.
+    // Read the instance again, because an earlier iteration may have changed it.
     const one = fleet.instance(id);
     if (one !== undefined) leaveNode(fleet, one, `${node.name} is lost`);
   }
 }
 
-/** Nothing runs of it any more, through no fault of its own. */
+/** Handles an instance that stopped because of its node, rather than by failing itself. */
 export function leaveNode(fleet: Fleet, one: Instance, why: string): void {
   if (!mayRun(one)) return;
   const wanted = wantedOf(fleet, one);
@@ -157,16 +157,16 @@ export function leaveNode(fleet: Fleet, one: Instance, why: string): void {
   else startAnew(fleet, wanted, one, why);
 }
 
-/** Elsewhere at once; or in a moment where it ran, if it may have data there. */
+/** Restarts an instance immediately, or waits briefly for its node if it may have data there. */
 function startAnew(fleet: Fleet, wanted: Wanted, one: Instance, why: string): void {
   const { agentEpoch = 0, isLost = true } = fleet.node(one.node ?? '') ?? {};
-  // An agent that has begun since takes it again; the one that gave it up does not.
+  // A restarted agent can take the instance back. The agent that gave it up cannot.
   const isBack = agentEpoch > one.epoch;
   if (isBack || isLost || wanted.unit.order === 'startFirst') {
     fleet.place(wanted, one, why, isBack ? { prefers: one.node } : { avoids: one.node });
     return;
   }
-  // When nobody has led for some seconds, all nodes give up what they run, and are there again.
+  // After a few seconds without a leader, all nodes fence their instances but soon reconnect.
   const dueAtMs = fleet.at.nowMs + returnMs;
   fleet.set({ ...one, state: 'failed', addresses: [], dueAtMs, message: messageOf(why) });
 }

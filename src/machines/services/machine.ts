@@ -35,7 +35,7 @@ function lastOf(decisions: PersistentMap<Decision>): number {
   return last;
 }
 
-/** A part that is a sorted map of rows which hold their keys. */
+/** Declares a snapshot section for a sorted map whose keys can be derived from its values. */
 const mapOf = <Value extends object>(
   row: Parameters<typeof kept<PersistentMap<Value>, Value>>[0]['row'],
   keyOf: (value: Value) => string,
@@ -46,7 +46,7 @@ const mapOf = <Value extends object>(
     restore: rows => PersistentMap.fromSorted(rows.map(one => [keyOf(one), one] as const)),
   });
 
-/** Which services run where, and why there. */
+/** The orchestrator's state machine: deployments, instances, nodes and placement decisions. */
 export const services = machine(servicesSlot, {
   code: 6,
   since: 3,
@@ -72,7 +72,7 @@ export const services = machine(servicesSlot, {
       firstDue(Array.from(instances.entries(), ([, one]) => one)),
     ),
   },
-  /** Tells that something has changed, and not what: who watches asks for what it needs. */
+  /** The feed carries only a change counter. Watchers then query the state they need. */
   changes: changesOf({
     takes: {},
     gives: { changes: count() },

@@ -32,7 +32,7 @@ import { changeFleet } from './update.ts';
 
 const dayMs = 24 * 60 * 60 * 1000;
 
-/** Throws Aborted when the instance cannot go, or not there. */
+/** Aborts if the instance cannot be moved now, or the target node is invalid. */
 function demandWay(fleet: Fleet, one: Instance, to: string | undefined): void {
   const isFree = fleet.successorOf(one) === undefined && one.replaces === undefined;
   if (!isFree || !['healthy', 'unhealthy'].includes(one.state)) throw new Aborted('notSettled');
@@ -40,11 +40,11 @@ function demandWay(fleet: Fleet, one: Instance, to: string | undefined): void {
   if (to === one.node) throw new Aborted(`nowhereToGo it is on ${to}`);
 }
 
-/** An instance goes to another node, or to this one. */
+/** Moves an instance to the node `to`, or else to the best other node. */
 const move = operation({
   code: 6,
   takes: {
-    /** When it is named, the instance must be one of it. */
+    /** If set, the instance must belong to this deployment. */
     deployment: optional(serviceName),
     instance: serviceName,
     to: optional(nodeName),
@@ -73,7 +73,7 @@ const move = operation({
     `MOVE ${quoted(instance)} ${quoted(to)} BY ${quoted(who)}`,
 });
 
-/** Whether a node takes new instances, and keeps those that it has. */
+/** Cordons, drains or reopens a node. */
 const mark = operation({
   code: 7,
   takes: { node: nodeName, as: word('open', 'cordoned', 'draining'), by },
@@ -84,7 +84,7 @@ const mark = operation({
       if (node === undefined) throw new Aborted('nodeNotFound');
       const isDraining = as === 'draining';
       fleet.setNode({ ...node, isCordoned: as !== 'open', isDraining });
-      // What could not leave it need not.
+      // The drain was cancelled, so failed attempts to move instances no longer matter.
       if (node.isDraining && !isDraining) forgetFailures(fleet, one => one.node === name);
     });
     return {};
@@ -92,7 +92,7 @@ const mark = operation({
   text: ({ node, as, by: who }) => `NODE ${quoted(node)} ${as.toUpperCase()} BY ${quoted(who)}`,
 });
 
-/** What a leader has heard of a node: its newest fact, and what it says of itself there. */
+/** The version of a node's latest gossip fact known to the leader, and the status it carried. */
 const heardShape = fields({
   name: nodeName,
   incarnation: count(),
@@ -101,15 +101,18 @@ const heardShape = fields({
 });
 
 /**
- * The leader tells of which nodes it has heard news. Who was not heard for the time of grace has
- * ended what it ran, for it counts from facts that are older than the entries that name them.
+ * Records the latest gossip fact of each node, and marks nodes lost after `graceMs` of silence.
+ * Such a node has already stopped its instances: it measures its lease from when it created a fact,
+ * which is earlier than the log entry that records the fact.
  */
 const renew = operation({
   code: 8,
   takes: {
     nodes: list(heardShape, { max: 1000 }),
     leader: nodeName,
-    /** Nobody could have been heard lately: nobody is lost by this. */
+    /**
+     * Set if the leader could not receive facts recently. Restarts every live node's grace period.
+     */
     isFirst: flag,
   },
   gives: {},
@@ -134,13 +137,13 @@ type Heard = Pick<ServiceNode, 'name' | 'incarnation' | 'sequence' | 'standing'>
 
 function hear(fleet: Fleet, { name, incarnation, sequence, standing }: Heard): void {
   const known = fleet.node(name) ?? newNode(name);
-  // One that is lost may come back with another disk, and count its boots from the beginning.
+  // A lost node may return with a new disk, and so with a lower incarnation.
   const isNews =
     incarnation === known.incarnation
       ? sequence > known.sequence
       : incarnation > known.incarnation || known.isLost;
   if (!isNews) return;
-  // Who runs no services any more has not promised to end those that it ran.
+  // A node without an agent may not be fencing its old instances, so do not renew its lease.
   const isRunning = standing !== undefined;
   const { nowMs: renewedAtMs, wallMs: heardAtMs } = fleet.at;
   const renewed = isRunning ? { renewedAtMs, heardAtMs, isLost: false } : {};
@@ -166,15 +169,17 @@ function age(
 const hasAny = (fleet: Fleet, { name }: ServiceNode): boolean =>
   fleet.instances().some(({ node }) => node === name);
 
-/** What an agent tells of an instance. With an older epoch it is of an older start, and nothing. */
+/** An agent's status report for an instance. Reports with a stale epoch are ignored. */
 const report = operation({
   code: 9,
   takes: {
     instance: serviceName,
     epoch: count(),
-    /** Given up: ended by a node that goes, or was not heard. Others may begin it at once. */
+    /**
+     * `givenUp`: the agent stopped the instance to shut down or to fence it, so it can restart now.
+     */
     is: word('running', 'healthy', 'unhealthy', 'ended', 'givenUp'),
-    /** Of one that has ended: as it should. */
+    /** For `ended`, whether the instance exited successfully. */
     isSuccess: flag,
     addresses,
     message: byteString({ max: messageMaxBytes }),
@@ -182,13 +187,13 @@ const report = operation({
   gives: { isCurrent: flag },
   apply: (draft, told) => {
     const known = draft.get(servicesSlot).instances.get(told.instance);
-    // What it was before it ended may be told again later.
+    // A delayed report may arrive after the instance has exited.
     const isCurrent = known?.epoch === told.epoch && mayRun(known);
     if (!isCurrent) return { isCurrent };
     changeFleet(draft, fleet => {
       if (told.is === 'ended') noteEnd(fleet, known, told);
       else if (told.is === 'givenUp') leaveNode(fleet, known, `${known.node} gives it up`);
-      // It is to end, whatever else it does.
+      // Health reports do not affect an instance that must stop.
       else if (['draining', 'stopping', 'overdue'].includes(known.state)) return;
       else if (told.is === 'healthy') becomeWell(fleet, known, told.addresses);
       else if (told.is === 'unhealthy') becomeUnwell(fleet, known, told.message);
@@ -199,7 +204,10 @@ const report = operation({
   text: ({ instance, epoch, is }) => `REPORT ${quoted(instance)} ${epoch} ${is}`,
 });
 
-/** An agent begins. What was placed before, it does not start: the one before may have done so. */
+/**
+ * Registers an agent and returns its epoch. The agent must not start instances placed before that
+ * epoch, because the previous agent may already have started them.
+ */
 const begin = operation({
   code: 11,
   takes: { node: nodeName },
@@ -215,7 +223,9 @@ const begin = operation({
   text: ({ node }) => `AGENT ${quoted(node)}`,
 });
 
-/** An agent goes, and has ended all that it ran: others may begin it at once. */
+/**
+ * Deregisters an agent that has stopped all its instances, so they can be rescheduled immediately.
+ */
 const leave = operation({
   code: 12,
   takes: { node: nodeName, epoch: count() },
@@ -223,7 +233,7 @@ const leave = operation({
   apply: (draft, { node: name, epoch }) =>
     changeFleet(draft, fleet => {
       const node = fleet.node(name);
-      // The next one is there already, and may run something.
+      // Ignore a stale epoch, because a newer agent may already be running instances.
       const isCurrent = node?.agentEpoch === epoch;
       if (isCurrent) loseNode(fleet, node);
       return { isCurrent };
@@ -231,7 +241,7 @@ const leave = operation({
   text: ({ node }) => `AGENT ${quoted(node)} LEAVES`,
 });
 
-/** What the change does not name stays as it is. */
+/** Returns a copy with the defined properties of `change` applied. */
 const changed = <Known extends object>(
   known: Known,
   change: { readonly [Key in keyof Known]?: Known[Key] | undefined },
@@ -254,11 +264,11 @@ const configure = operation({
         weights: changed(before.weights, weights),
         balancing: changed(before.balancing, balancing),
       };
-      // One that is cut off has not heard of it, and counts as before.
+      // A partitioned node still uses the old timeouts, so wait for them to run out.
       if (policy.graceMs < before.graceMs) {
         policy.settlesAtMs = Math.max(before.settlesAtMs, fleet.at.nowMs + before.graceMs);
       }
-      // A node has ended everything before anybody else may begin it.
+      // A node must have stopped its instances before another node may start them.
       draft.demand(policy.graceMs >= 1.5 * policy.fenceMs + 500, 'graceTooShort');
       fleet.setPolicy(policy);
       return { policy };
@@ -266,7 +276,7 @@ const configure = operation({
   text: ({ by: who }) => `PLACEMENT BY ${quoted(who)}`,
 });
 
-/** What has been due by now, at most so many instances. */
+/** Fires at most `limit` due instance timers. Returns how many fired. */
 export function endDue(draft: Draft, limit: number): number {
   return changeFleet(draft, fleet => {
     const { nowMs } = fleet.at;

@@ -3,55 +3,61 @@ import { count, fields, flag, list, optional, text } from '../../common/codec/co
 import { levelMax } from '../../common/types.ts';
 import { needsShape, nodeName, serviceName } from './unit.ts';
 
-/** All deployments together publish so many ports. */
+/** Maximum number of published ports across all deployments. */
 export const publishedMax = 500;
 
-/** Where the agent of a node is reached by the others, and the word that opens to them. */
+/** The address of a node's agent, and the token that other nodes authenticate with. */
 export const doorShape = fields({
   address: text({ min: 1, max: 300 }),
   token: text({ min: 1, max: 100 }),
 });
 export type NodeDoor = ValueOf<typeof doorShape>;
 
-/** What a server says of itself, in its gossip. */
+/** The status that a node publishes through gossip. */
 export const standingShape = fields({
-  /** Its load, from 1 to 10. */
+  /** Load level, from 1 to 10. */
   level: count({ min: 1, max: levelMax }),
-  /** Of all that it has. */
+  /**
+   * CPU utilisation in thousandths of the node's capacity. `memoryMille` is the same for memory.
+   */
   cpuMille: count({ max: 1000 }),
   memoryMille: count({ max: 1000 }),
-  /** All that it has: processors and memory. */
+  /** The node's total CPU and memory. */
   capacity: needsShape,
-  /** The load shows the instances up to this epoch; those behind it were placed a moment ago. */
+  /** The reported load includes the instances up to this epoch, but not those placed later. */
   shownEpoch: count(),
-  /** What its agent can run; nothing when there is none. */
+  /** The drivers that the node's agent can use. */
   drivers: list(serviceName, { max: 10 }),
-  /** Of each driver that it shall have: the version, or why it can run nothing. For people. */
+  /** For each configured driver, its version or the reason it is unavailable. */
   driverNotes: list(fields({ driver: serviceName, note: text({ max: 100 }) }), { max: 10 }),
   labels: list(fields({ label: serviceName, value: serviceName }), { max: 50 }),
   door: optional(doorShape),
-  /** The published ports on which it listens: another server of its machine may have the others. */
+  /** The published ports that the node has bound. Another server on its host may hold the rest. */
   listensOn: list(count({ min: 1, max: 65_535 }), { max: publishedMax }),
 });
 export type NodeStanding = ValueOf<typeof standingShape>;
 
-/** A server as a place for services. */
+/** A server in its role as a node that runs services. */
 export const nodeShape = fields({
   name: nodeName,
-  /** The newest of its facts that the log has seen: while they grow, it hears a leader. */
+  /**
+   * With `sequence`, the node's latest gossip fact in the log. Both show that the node is alive.
+   */
   incarnation: count(),
   sequence: count(),
-  /** Log time at which the log saw it. */
+  /** Log time at which that fact was recorded. */
   renewedAtMs: count(),
-  /** The same as wall time, for people. */
+  /** Wall-clock time at which that fact was recorded, for display. */
   heardAtMs: count(),
-  /** With which number of the log its agent has begun. */
+  /** The epoch issued when the node's current agent registered. */
   agentEpoch: count(),
-  /** Nothing new was heard of it for too long: nothing runs there any more. */
+  /** Whether the node timed out or its agent left. Its instances are considered stopped. */
   isLost: flag,
-  /** Undefined: it runs no services. */
+  /** The node's last reported status. Undefined if it runs no agent. */
   standing: optional(standingShape),
-  /** Whether it takes new instances, and keeps those that it has. */
+  /**
+   * A cordoned node receives no new instances. A draining node also has its instances moved away.
+   */
   isCordoned: flag,
   isDraining: flag,
 });

@@ -7,32 +7,34 @@ import type { ServiceNode } from './node.ts';
 import { type Constraint, nodeName, type Unit } from './unit.ts';
 
 export const weight = count({ max: 1000 });
-/** What counts for how much; the least sum wins. */
+/** The weights of the placement score. The node with the lowest score wins. */
 export const weightsShape = fields({
-  /** For each of the ten levels of load. */
+  /** Penalty per load level (1 to 10). */
   level: weight,
-  /** For each instance that the load does not show yet. */
+  /** Penalty per recently placed instance that the reported load does not include yet. */
   recent: weight,
-  /** For each other instance of the same unit. */
+  /** Penalty per instance of the same unit on the node. */
   same: weight,
 });
 export type Weights = ValueOf<typeof weightsShape>;
 
-/** Who is so far behind the others is given nothing new; it may be on its way to be lost. */
+/**
+ * A node whose heartbeat lags the newest by more than this may be failing and gets no instances.
+ */
 const silentMaxMs = 3000;
 const whyMaxBytes = 200;
 
-/** What is to be said for a node, or against it. */
+/** A node's placement score, with an explanation. */
 export const scoreShape = fields({
   node: nodeName,
-  /** Undefined: it is not possible there. */
+  /** Undefined if the node is not eligible. */
   score: optional(count()),
   why: text({ max: whyMaxBytes }),
 });
 export type NodeScore = ValueOf<typeof scoreShape>;
 export const scores = list(scoreShape);
 
-/** What is on a node already. */
+/** The resources and instances already assigned to a node. */
 export type Tally = {
   recent: number;
   cpuMille: number;
@@ -43,11 +45,11 @@ export type Tally = {
 export const unitKey = ({ deployment, unit }: Pick<Instance, 'deployment' | 'unit'>): string =>
   `${deployment}/${unit}`;
 
-/** Adds an instance to what is on its node, or takes it away. */
+/** Adds an instance to its node's usage, or subtracts it. */
 export function tally(counts: Tally, instance: Instance, { standing }: ServiceNode, by: 1 | -1) {
   counts.cpuMille += by * instance.needs.cpuMille;
   counts.memoryMib += by * instance.needs.memoryMib;
-  // On its way out it has its memory to the last, and makes no load for long.
+  // A terminating instance still reserves resources, but no longer counts towards the score.
   if (isLeaving(instance)) return;
   if (instance.epoch > (standing?.shownEpoch ?? 0)) counts.recent += by;
   const key = unitKey(instance);
@@ -61,24 +63,24 @@ export const emptyTally = (): Tally => ({
   units: new Map(),
 });
 
-/** Who looks for a place. */
+/** A replica that needs a node. */
 export type Seeker = {
   readonly unit: Unit;
   readonly deployment: string;
   readonly replica: number;
-  /** Whether the node comes into question at all. */
+  /** Whether the placement hints allow the node. */
   readonly isMeant: (node: string) => boolean;
 };
 export type Placing = {
   readonly scores: readonly NodeScore[];
-  /** Undefined: it is possible nowhere. */
+  /** The chosen node, or undefined if none is eligible. */
   readonly best: string | undefined;
 };
 
 /**
- * The least loaded node that may and can. Whole numbers only, and nothing but the state: so it is
- * the same on every server. Equal scores are broken by a hash of both names, so that not everything
- * goes to the first node.
+ * Scores all nodes and picks the eligible one with the lowest score. It uses only integers and
+ * replicated state, so all servers agree. Ties are broken by a hash of the replica and node names,
+ * which spreads instances evenly.
  */
 export function judge(
   nodes: readonly ServiceNode[],
@@ -120,7 +122,10 @@ function scoreOf(
   return { score, why: `load ${level}, ${on.recent} new, ${same} of the same` };
 }
 
-/** Why the unit cannot run there; undefined: it can. */
+/**
+ * Returns why the unit cannot run on the node, or undefined if it can. The text is replicated state
+ * and must not be reworded.
+ */
 function objection(
   node: ServiceNode,
   on: Tally,

@@ -8,12 +8,14 @@ import { doorShape, publishedMax } from './node.ts';
 import type { ServicesState } from './state.ts';
 import { nodeName, publishedShape, serviceName, type Unit } from './unit.ts';
 
-/* Ports under which people reach services: every server passes them on to wherever they run. */
+/*
+ * Published ports: every server listens on them and proxies connections to the service's instances.
+ */
 
-/** Those below belong to the system. */
+/** Lower ports are privileged. */
 const lowestPort = 1024;
 
-/** Throws Aborted when the units of the deployment cannot have the ports that they publish. */
+/** Aborts if a published port is privileged or already taken, or if there are too many. */
 export function demandPorts(fleet: Fleet, name: string, units: readonly Unit[]): void {
   const others = fleet.deployments().filter(other => other.name !== name);
   const taken = new Set(
@@ -21,7 +23,7 @@ export function demandPorts(fleet: Fleet, name: string, units: readonly Unit[]):
   );
   for (const port of units.flatMap(({ publishes }) => publishes.map(portOf))) {
     if (port < lowestPort) throw new Aborted(`lowPort ${port}`);
-    // On another address, too: one of both may be all addresses of a server.
+    // Ports conflict even on different addresses, because either may be a wildcard address.
     if (taken.has(port)) throw new Aborted(`doublePort ${port}`);
     taken.add(port);
   }
@@ -32,17 +34,17 @@ const portOf = ({ port }: Unit['publishes'][number]): number => port;
 
 const routeShape = fields({
   published: publishedShape,
-  /** The instances that are well, and where each is to be reached on its node. */
+  /** The healthy instances and their node-local addresses. */
   targets: list(fields({ instance: serviceName, node: nodeName, address: placeOnNode })),
 });
 export type PublishedRoute = ValueOf<typeof routeShape>;
 
-/** Where connections to published ports go. */
+/** Returns the routing table for published ports. */
 export const routes = query({
   takes: {},
   gives: {
     routes: list(routeShape),
-    /** Through which others reach what runs on a node. */
+    /** The agent endpoints through which instances on other nodes are reached. */
     doors: list(fields({ node: nodeName, door: doorShape })),
     changes: count(),
   },

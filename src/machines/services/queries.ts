@@ -10,7 +10,7 @@ import { nodeName, serviceName } from './unit.ts';
 
 const pageMax = 1000;
 
-/** Deployments by name, from one on, without what runs of them. */
+/** Lists deployments in name order, starting at `start`, without their instances. */
 const page = query({
   takes: { start: optional(serviceName), limit: count({ min: 1, max: pageMax }) },
   gives: { deployments: list(deploymentShape), next: optional(serviceName) },
@@ -33,7 +33,7 @@ const get = query({
   }),
 });
 
-/** What runs where. */
+/** Lists all instances, or those on one node. */
 const instancesOf = query({
   takes: { node: optional(nodeName) },
   gives: { instances: list(instanceShape) },
@@ -48,7 +48,7 @@ const nodes = query({
   answer: ({ nodes: known, policy }: ServicesState) => ({ nodes: all(known), policy }),
 });
 
-/** The newest decisions, the newest first; of one deployment or instance, when it is named. */
+/** Lists recent placement decisions, newest first, optionally for one deployment or instance. */
 const decisions = query({
   takes: {
     deployment: optional(serviceName),
@@ -67,14 +67,14 @@ const decisions = query({
 
 const dutyShape = fields({
   instance: instanceShape,
-  /** Undefined when its deployment has changed, or is gone. */
+  /** Undefined if the instance's unit has changed or been removed. */
   driver: optional(serviceName),
-  /** What its driver is given; undefined: it is not to be started. */
+  /** The input for the driver. Set only if the agent should start the instance. */
   run: optional(fields({ content: byteString(), mayOverlap: flag })),
 });
 export type Duty = ValueOf<typeof dutyShape>;
 
-/** What the node is to run, and to end. */
+/** Returns the instances that a node's agent must run or stop. */
 export function dutiesOf({ instances, deployments }: ServicesState, node: string): Duty[] {
   return all(instances)
     .filter(one => one.node === node && mayRun(one))
@@ -85,30 +85,29 @@ export function dutiesOf({ instances, deployments }: ServicesState, node: string
       );
       if (found === undefined) return { instance, driver: undefined, run: undefined };
       const { driver, content, mayOverlap } = found.unit;
-      // It is long, and needed once.
+      // The content can be large and is needed only to start the instance.
       const isNeeded = instance.state === 'starting';
       return { instance, driver, run: isNeeded ? { content, mayOverlap } : undefined };
     });
 }
 
 /**
- * The agent of a server says how it stands there, and hears what to run, and for how long it may
- * without hearing more. The host answers, for it knows when the facts were written that the log
- * has seen.
+ * An agent reports its node's status, and receives its assignments and a lease for running them.
+ * The host serves this query, because it knows when the facts recorded in the log were created.
  */
 const duties = query({
   takes: { node: nodeName, standing: standingShape },
   gives: {
     duties: list(dutyShape),
-    /** From now on; whoever has asked counts from when he did. */
+    /** Lease duration. The agent must measure it from when it sent the request. */
     leaseMs: count(),
     changes: count(),
   },
 });
 
 /**
- * The leader asks a majority for its loads, and tells the log: then the next decision rests on what
- * was so a moment ago. The host answers, when the log has it.
+ * Makes the leader collect load reports from a majority and commit them, so that the next placement
+ * uses fresh data. The host responds once they are in the log.
  */
 const ballot = query({ takes: {}, gives: {} });
 

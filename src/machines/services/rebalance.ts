@@ -4,10 +4,10 @@ import { wantedOf } from './lifecycle.ts';
 import type { ServiceNode } from './node.ts';
 import { replace } from './reconcile.ts';
 
-/** A move back is made only after so many times of quiet. */
+/** Reversing the last move requires this many cooldown periods, which prevents flapping. */
 const quietsBeforeReturn = 10;
 
-/** Moves one service from the most loaded node to the least loaded one, if that helps for long. */
+/** Moves one instance from the most to the least loaded node if the imbalance has persisted. */
 export function balance(fleet: Fleet): void {
   const { levels, afterMs, quietMs } = fleet.policy.balancing;
   const { nowMs } = fleet.at;
@@ -33,7 +33,7 @@ export function balance(fleet: Fleet): void {
 const levelOf = ({ standing }: ServiceNode): number => standing?.level ?? 0;
 const gapOf = (high: ServiceNode, low: ServiceNode): number => levelOf(high) - levelOf(low);
 
-/** The most loaded node, and the least loaded one that takes services; the first of equals. */
+/** Returns the most loaded node and the least loaded uncordoned node. Ties go to the first. */
 function extremesOf(nodes: readonly ServiceNode[]): (ServiceNode | undefined)[] {
   const heard = nodes.filter(
     ({ isLost, isDraining, standing }) => !isLost && !isDraining && standing !== undefined,
@@ -45,14 +45,14 @@ function extremesOf(nodes: readonly ServiceNode[]): (ServiceNode | undefined)[] 
   ];
 }
 
-/** The one of `high` that suits `low` best; undefined when the load would only change sides. */
+/** Picks the best instance to move, or none if moving would merely reverse the imbalance. */
 function bestToMove(
   fleet: Fleet,
   high: ServiceNode,
   low: ServiceNode,
 ): { readonly one: Instance; readonly wanted: Wanted } | undefined {
   const there = fleet.instances().filter(one => one.node === high.name && mayRun(one));
-  // At most: what else loads the node stays there.
+  // This overestimates an instance's load, because some of the node's load has other causes.
   const share = Math.ceil((levelOf(high) - 1) / there.length);
   if (2 * share - gapOf(high, low) >= fleet.policy.balancing.levels) return undefined;
   let best: { one: Instance; wanted: Wanted; score: number } | undefined;
@@ -68,7 +68,7 @@ function bestToMove(
   return best;
 }
 
-/** It can move without a gap, and nothing else happens to it. */
+/** Whether the instance can move without downtime and is not part of another replacement. */
 const isFree = (fleet: Fleet, one: Instance, wanted: Wanted): boolean =>
   one.state === 'healthy' &&
   one.version === wanted.version &&

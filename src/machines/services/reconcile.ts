@@ -6,19 +6,19 @@ import { unitKey } from './placement.ts';
 import { drainMsOf } from './unit.ts';
 
 const serving: readonly InstanceState[] = ['healthy', 'unhealthy'];
-/** One that has no room is not among them: what it would run may be well. */
+/** Excludes `pending`, because a lack of capacity does not show that the version is faulty. */
 const unwell: readonly InstanceState[] = ['failed', 'unhealthy'];
-/** So many of a service are replaced at the same time; one of a few. */
+/** The fraction of a unit's replicas that a rollout replaces concurrently (at least one). */
 const togetherShare = 0.1;
 const underWay: readonly InstanceState[] = [
   ...(['starting', 'running', 'overdue', 'draining', 'stopping'] as const),
 ];
 
 /**
- * Makes what runs more like what is wanted: a step of each unit at a time. It looks at nothing but
- * the state as it is, so it does not matter what has happened before, or how often it is called.
+ * Moves each unit one step towards its desired state. It is level-triggered: it reads only the
+ * current state, so it is safe to call at any time.
  *
- * Of one replica there are never two that may run, unless one is to take the place of the other.
+ * Two instances of one replica never run at once, unless one is replacing the other.
  */
 export function settle(fleet: Fleet): void {
   const instances = fleet.instances();
@@ -29,7 +29,7 @@ export function settle(fleet: Fleet): void {
     instances.filter(one => restless.has(one.deployment)),
     unitKey,
   );
-  // In the order of their names, whatever has happened to them.
+  // Sort by name, so that the result does not depend on the order of the changes.
   for (const deployment of [...restless].sort(byName)) {
     for (const { unit, version } of fleet.deployment(deployment)?.plan.units ?? []) {
       const wanted = { deployment, unit, version };
@@ -42,7 +42,7 @@ export function settle(fleet: Fleet): void {
 
 const byName = (a: string, b: string): number => (a < b ? -1 : 1);
 
-/** Where nothing was changed, only these have anything to do. */
+/** Whether an instance needs reconciling even though its deployment has not changed. */
 function isRestless(fleet: Fleet, one: Instance): boolean {
   if (one.state === 'pending') return true;
   if (fleet.touched.has(one.deployment)) return false;
@@ -66,7 +66,7 @@ function settleUnit(fleet: Fleet, wanted: Wanted, instances: readonly Instance[]
   for (const surplus of places.values()) for (const one of surplus) retire(fleet, wanted, one);
 }
 
-/** A few are replaced after the others: so most of them always serve. */
+/** Limits concurrent replacements in a rolling update, so that most replicas keep serving. */
 class Steps {
   readonly #version: number;
   readonly #together: number;
@@ -78,8 +78,8 @@ class Steps {
     const replicasOf = (some: readonly Instance[]): number =>
       new Set(some.map(({ replica }) => replica)).size;
     const moving = instances.filter(({ state }) => underWay.includes(state));
-    // Where the old one goes before the new one comes, a new version that does not run must not
-    // take them all.
+    // With stop-first order, failing instances of the new version count against the budget.
+    // Otherwise a broken version would take down every replica.
     const failing =
       unit.order === 'stopFirst'
         ? instances.filter(one => one.version === version && unwell.includes(one.state))
@@ -90,14 +90,14 @@ class Steps {
     this.#unwell = replicasOf([...moving, ...failing]) - this.#underWay;
   }
 
-  /** Whether this one has to wait. Who only leaves its node does not become another version. */
+  /** Whether the instance must wait. Failures of the new version block upgrades but not moves. */
   areTaken({ version }: Instance): boolean {
     const unwellCount = version === this.#version ? 0 : this.#unwell;
     return this.taken + this.#underWay + unwellCount >= this.#together;
   }
 }
 
-/** What is of a version that nobody wants any more takes no place of one that serves. */
+/** Stops a replacement with an outdated version before it displaces a serving instance. */
 function callOff(fleet: Fleet, { version }: Wanted, pair: readonly Instance[]): void {
   for (const one of pair) {
     const before = fleet.instance(one.replaces ?? '');
@@ -106,12 +106,12 @@ function callOff(fleet: Fleet, { version }: Wanted, pair: readonly Instance[]): 
   }
 }
 
-/** Does what the only instance of its replica needs; tells whether others may have to wait. */
+/** Reconciles a replica that has one instance. Returns whether this used the rollout budget. */
 function advance(fleet: Fleet, wanted: Wanted, one: Instance, isBusy: boolean): boolean {
   if (one.state === 'pending') {
     const why = one.comesFrom === undefined ? 'it waits' : textOf(one.message);
     fleet.place(wanted, one, why, { prefers: one.prefers });
-    // For want of room it may wait for ever, and nobody with it.
+    // An instance may stay pending indefinitely, so it must not block the rollout.
     return fleet.instance(one.id)?.state !== 'pending';
   }
   const why = reasonToGo(fleet, wanted, one);
@@ -125,7 +125,7 @@ function advance(fleet: Fleet, wanted: Wanted, one: Instance, isBusy: boolean): 
     giveWay(fleet, wanted, one, why);
     return true;
   }
-  // The next one waits after a successor that came to nothing, but not for one that is unwell.
+  // Wait out the backoff after a failed replacement, but not an unhealthy instance's recovery time.
   const isWaiting = one.dueAtMs > 0 && (one.state !== 'unhealthy' || one.failures > 0);
   if (isBusy || isWaiting) return false;
   return replace(fleet, wanted, one, why);
@@ -141,13 +141,13 @@ function reasonToGo(
   return isDraining ? `${one.node} drains` : undefined;
 }
 
-/** Where there must not be two, there may be a volume: its data stay on the node. */
+/** Prefers the current node for a stop-first unit, because its volume may be there. */
 const nearby = ({ unit }: Wanted, one: Instance): Hints =>
   unit.order === 'stopFirst' ? { prefers: one.node, after: one } : {};
 
 /**
- * Another instance is to take the place of one that serves; tells whether there is a node for it.
- * The old one goes when the new one is well; or before it is started, where there must not be two.
+ * Starts replacing a serving instance, and returns false if that is not possible yet. The old
+ * instance stops once the new one is healthy or, for a stop-first unit, before the new one starts.
  */
 export function replace(
   fleet: Fleet,
@@ -164,19 +164,19 @@ export function replace(
   return true;
 }
 
-/** It goes on for want of room for another one, and says so; what is unwell says that. */
+/** Records why an instance cannot be replaced. An unhealthy instance keeps its existing message. */
 function stay(fleet: Fleet, one: Instance, reasons: string): void {
   const message = messageOf(reasons);
   if (one.state === 'healthy' && one.message !== message) fleet.set({ ...one, message });
 }
 
-/** It is of no use as it is: it ends, and another one begins. */
+/** Replaces an instance that is obsolete or not serving, without waiting for its successor. */
 function giveWay(fleet: Fleet, wanted: Wanted, one: Instance, why: string): void {
   if (wanted.unit.order === 'stopFirst') startAfter(fleet, wanted, one, why);
   else end(fleet, one);
 }
 
-/** One ends, and then its successor begins; where it was, if it can, for there may be a volume. */
+/** Stops an instance and queues its successor, by default on the same node to reuse its volume. */
 function startAfter(
   fleet: Fleet,
   wanted: Wanted,
@@ -189,14 +189,14 @@ function startAfter(
   end(fleet, one);
 }
 
-/** Its unit has fewer replicas now. People may be connected to it, and others serve them next. */
+/** Removes a surplus replica after a scale-down, first draining any connections it may have. */
 function retire(fleet: Fleet, { unit }: Wanted, one: Instance): void {
   const isReached = unit.publishes.length > 0 && unit.replicas > 0;
   if (isReached && one.state === 'healthy') drain(fleet, one, drainMsOf(unit));
   else if (!isReached || one.state !== 'draining') end(fleet, one);
 }
 
-/** It is not wanted any more. */
+/** Stops an instance, or removes it immediately if it cannot be running. */
 export function end(fleet: Fleet, one: Instance): void {
   if (!mayRun(one)) fleet.forget(one);
   else if (one.state !== 'stopping') fleet.set({ ...one, state: 'stopping', dueAtMs: 0 });

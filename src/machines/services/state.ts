@@ -12,10 +12,10 @@ const dayMs = 24 * 60 * 60 * 1000;
 export const sourceMaxBytes = 1024 * 1024;
 export const whyMaxBytes = 500;
 
-/** What somebody wants to run, and how they have said it. */
+/** A deployment's desired units, and the source file that defined them. */
 export const planShape = fields({
   units: list(
-    // Its version grows when it is to run anew.
+    // A new version causes the unit's instances to be replaced.
     fields({ version: count(), unit: unitShape }),
     { max: unitsMax },
   ),
@@ -26,28 +26,28 @@ export type Plan = ValueOf<typeof planShape>;
 export const deploymentShape = fields({
   name: serviceName,
   plan: planShape,
-  /** What it was before, to go back to. */
+  /** The previous plan, for rollback. */
   before: optional(planShape),
-  /** Who has asked for it. */
+  /** The requester of the last change. */
   by: text({ max: 100 }),
-  /** Wall time, for people. */
+  /** Wall-clock time of the last change. */
   changedAtMs: count(),
 });
 export type Deployment = ValueOf<typeof deploymentShape>;
 
-/** Something that was decided, with what it rests on. */
+/** A placement decision and the node scores behind it. */
 export const decisionShape = fields({
   number: count(),
-  /** Wall time, for people. */
+  /** Wall-clock time of the decision. */
   atMs: count(),
-  /** Of the entry; `leaders` knows who led it. */
+  /** Term of the log entry. `leaders` maps it to the leader's name. */
   term: count(),
   deployment: serviceName,
   unit: serviceName,
   driver: serviceName,
   instance: serviceName,
   from: optional(nodeName),
-  /** Undefined: there was nowhere to go. */
+  /** The chosen node, or undefined if none was eligible. */
   to: optional(nodeName),
   why: text({ max: whyMaxBytes }),
   scores,
@@ -56,17 +56,17 @@ export type Decision = ValueOf<typeof decisionShape>;
 
 const levels = count({ max: levelMax });
 const longMs = count({ max: dayMs });
-/** When services move because one node is loaded and another one is not. */
+/** Settings for automatic load rebalancing. */
 const balancingShape = fields({
-  /** So many levels apart are too many; 0: nothing moves for that. */
+  /** The difference in load levels that triggers a move. 0 disables rebalancing. */
   levels,
-  /** They must be so for this long. */
+  /** How long the imbalance must persist before a move. */
   afterMs: longMs,
-  /** After a move, nothing moves for this long: loads show late what has moved. */
+  /** Cooldown after a move, because reported loads take time to reflect it. */
   quietMs: longMs,
 });
 
-/** Log times. */
+/** The start of the current imbalance and the last move, in log time. */
 export const balanceShape = fields({
   unevenSinceMs: optional(count()),
   last: optional(fields({ from: nodeName, to: nodeName, atMs: count() })),
@@ -75,22 +75,22 @@ export type Balance = ValueOf<typeof balanceShape>;
 
 const spanMs = count({ min: 100, max: dayMs });
 
-/** Who led a term, as the leader itself has told the log. */
+/** The leader of a term, as recorded by that leader. */
 export const leaderShape = fields({ term: count(), node: nodeName });
 type TermLeader = ValueOf<typeof leaderShape>;
 
 export const policyShape = fields({
-  /** A node whose fact is older ends what it runs; */
+  /** A node stops its instances once its latest fact in the log is older than this. */
   fenceMs: spanMs,
-  /** and nothing takes its place before it was silent for so long. */
+  /** A node's instances are rescheduled only after it has been silent for this long. */
   graceMs: spanMs,
-  /** Log time until which nodes may run services for as long as they might before a change. */
+  /** Log time until which nodes may still rely on the previous, longer timeouts. */
   settlesAtMs: count(),
   weights: weightsShape,
   balancing: balancingShape,
 });
 export type Policy = ValueOf<typeof policyShape>;
-/** What is to be another one; the rest stays. */
+/** A partial policy update. Omitted fields keep their values. */
 export const policyChangeShape = fields({
   fenceMs: optional(spanMs),
   graceMs: optional(spanMs),
@@ -106,7 +106,7 @@ export const policyChangeShape = fields({
   }),
 });
 type PolicyChange = ValueOf<typeof policyChangeShape>;
-/** Nothing is to be another one. */
+/** A policy update that changes nothing. */
 export const noPolicyChange: PolicyChange = {
   ...{ fenceMs: undefined, graceMs: undefined },
   weights: { level: undefined, recent: undefined, same: undefined },
@@ -114,7 +114,7 @@ export const noPolicyChange: PolicyChange = {
 };
 
 export const usualPolicy: Policy = {
-  // Long enough for an election, and for a server to be started again.
+  // Long enough to outlast an election or a server restart.
   fenceMs: 5000,
   graceMs: 8000,
   settlesAtMs: 0,
@@ -126,20 +126,20 @@ export const even: Balance = { unevenSinceMs: undefined, last: undefined };
 
 export type ServicesState = {
   readonly deployments: PersistentMap<Deployment>;
-  /** By their ids. */
+  /** Instances by ID. */
   readonly instances: PersistentMap<Instance>;
   readonly nodes: PersistentMap<ServiceNode>;
-  /** The newest, by `numberKey`. */
+  /** Recent placement decisions, keyed by `numberKey`. */
   readonly decisions: PersistentMap<Decision>;
-  /** How many there have been. */
+  /** Total number of decisions ever made. */
   readonly decided: number;
-  /** Of the newest terms, by `numberKey`. */
+  /** The leaders of recent terms, keyed by `numberKey`. */
   readonly leaders: PersistentMap<TermLeader>;
   readonly policy: Policy;
   readonly balance: Balance;
-  /** Counts the changes of instances, for those who wait for one. */
+  /** Counts instance changes. Watchers use it as their cursor. */
   readonly changes: number;
-  /** Log time at which something happens by itself. */
+  /** Log time of the earliest instance timer. */
   readonly nextDueMs: number | undefined;
 };
 
@@ -161,10 +161,10 @@ export const servicesSlot: Slot<ServicesState, 'services'> = {
 
 export const decisionsKept = 10_000;
 export const leadersKept = 1000;
-/** Text that sorts as the numbers do. */
+/** Encodes a number as a string that sorts in numeric order. */
 export const numberKey = (number: number): string => number.toString(16).padStart(14, '0');
 
-/** When the first of them is due. */
+/** Returns the log time of the earliest instance timer, if any. */
 export function firstDue(instances: readonly Instance[]): number | undefined {
   let firstMs = Number.POSITIVE_INFINITY;
   for (const { dueAtMs } of instances) {

@@ -10,17 +10,17 @@ export const contentMaxBytes = 64 * 1024;
 export const constraintsMax = 50;
 const dayMs = 24 * 60 * 60 * 1000;
 
-/** A label that a node must have, or must not have; `node.id` and `node.name` are its name. */
+/** A label that a node must or must not have. `node.id` and `node.name` match the node's name. */
 export const constraintShape = fields({ label: serviceName, value: serviceName, isEqual: flag });
 export type Constraint = ValueOf<typeof constraintShape>;
 
-/** What an instance takes of its node; 0: nothing that anybody counts. */
+/** CPU (in thousandths of a core) and memory to reserve. 0 means no reservation. */
 export const needsShape = fields({ cpuMille: count(), memoryMib: count() });
 export type Needs = ValueOf<typeof needsShape>;
 
-/** A port under which people reach a service, wherever it runs: every server passes it on. */
+/** A port that every server listens on and proxies to the service's instances. */
 export const publishedShape = fields({
-  /** Where servers listen: an address of the machine. */
+  /** The address that the servers bind to. */
   host: serviceName,
   port: count({ min: 1, max: 65_535 }),
   service: serviceName,
@@ -29,35 +29,35 @@ export const publishedShape = fields({
 });
 export type Published = ValueOf<typeof publishedShape>;
 
-/** One or more services that run on one node, and go together wherever they go. */
+/** One or more services that are always scheduled together on one node, like a Kubernetes pod. */
 export const unitShape = fields({
-  /** Within its deployment. */
+  /** Unique within the deployment. */
   name: serviceName,
-  /** The services in it, as their people call them. */
+  /** The names of the services in the unit. */
   services: list(serviceName, { max: unitsMax }),
-  /** What runs it: `process`, say. */
+  /** The driver that runs the unit, such as `process`. */
   driver: serviceName,
-  /** What the driver is given. Nobody else reads it. */
+  /** Driver-specific configuration, opaque to the state machine. */
   content: byteString({ max: contentMaxBytes }),
   replicas: count({ max: replicasMax }),
   publishes: list(publishedShape, { max: 1000 }),
   needs: needsShape,
   constraints: list(constraintShape, { max: constraintsMax }),
-  /** What becomes of an instance that has ended. */
+  /** The restart policy for an instance that exits. */
   restart: word('always', 'onFailure', 'never'),
-  /** Whether a successor is well before the old one goes, or there are never two of them. */
+  /** Replacement order: wait for the new instance to be healthy, or stop the old one first. */
   order: word('startFirst', 'stopFirst'),
-  /** It is well within so long, or has failed. */
+  /** An instance fails unless it becomes healthy within this time. */
   startMaxMs: count({ min: 1, max: dayMs }),
-  /** What is connected to the old one may go on for so long. */
+  /** How long existing connections may continue on a replaced instance. */
   drainMs: count({ max: dayMs }),
-  /** Rather two than none: it runs on where nobody is heard, while another one has its place. */
+  /** Disables fencing: the instance keeps running on a partitioned node, so it may run twice. */
   mayOverlap: flag,
 });
 export type Unit = ValueOf<typeof unitShape>;
 
-/** Until all servers have heard that connections to a published port go elsewhere now. */
+/** Time allowed for all servers to update their routes for a published port. */
 const switchMs = 1000;
-/** For how long an instance goes on when it gets no new connections. */
+/** Returns how long an instance keeps running after it stops receiving new connections. */
 export const drainMsOf = ({ drainMs, publishes }: Unit): number =>
   publishes.length === 0 ? drainMs : Math.max(drainMs, switchMs);

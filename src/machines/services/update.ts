@@ -3,7 +3,7 @@ import { Fleet } from './fleet.ts';
 import { settle } from './reconcile.ts';
 import { servicesSlot } from './state.ts';
 
-/** Changes what there is, and does what follows from that. */
+/** Applies a change to the services state, then reconciles the instances. */
 export function changeFleet<Result>(draft: Draft, change: (fleet: Fleet) => Result): Result {
   const fleet = new Fleet(draft.get(servicesSlot), draft.at, () => draft.nextToken());
   const result = change(fleet);

@@ -1,10 +1,10 @@
 /**
- * A map that knows its oldest entry. (A plain Map finds its first key slowly once many were deleted
- * before it, and a full one deletes with every insertion.)
+ * A map with fast access to its oldest entry. A plain Map is slow to find its first key after many
+ * deletions, and a full table deletes on every insertion.
  */
 export class BoundedMap<Value extends object> {
   readonly #values = new Map<string, Value>();
-  /** In the order of insertion, from `#head` on; an entry that was replaced counts no more. */
+  /** Entries in insertion order, starting at `#head`. Replaced entries are skipped. */
   #order: { readonly key: string; readonly value: Value }[] = [];
   #head = 0;
 
@@ -21,7 +21,7 @@ export class BoundedMap<Value extends object> {
     this.#order.push({ key, value });
   }
 
-  /** In the order in which they would be forgotten. */
+  /** Returns the entries, oldest first. */
   entries(): (readonly [string, Value])[] {
     return this.#order
       .slice(this.#head)

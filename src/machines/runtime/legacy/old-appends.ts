@@ -3,7 +3,7 @@ import { PlaceTable } from '../../journal/position-table.ts';
 import { decodeOldCommand } from './old-command.ts';
 import type { OldCheckpoint, OldJournal } from './old-journal.ts';
 
-/** The objects that an old entry has posted, as a JSON array; or none. */
+/** Returns the journal entries that a legacy log entry appended, as a JSON array, if any. */
 export function oldAppend(
   payload: Uint8Array,
   isOfFailure: boolean,
@@ -18,15 +18,15 @@ export function oldAppend(
   return { count: append.count, data: bytesOf(append.data) };
 }
 
-/** What lies behind the archive, and what the log still holds. */
+/** The end of the journal archive and the first index still in the log. */
 export type OldGap = {
   readonly archive: { readonly lastSeq: number; readonly throughIndex: number };
   readonly firstIndex: number;
 };
 
 /**
- * Finds the places of objects that an old snapshot knows of and that were not archived yet, by
- * counting what the log holds up to the snapshot.
+ * Recovers the log positions of journal entries that a legacy snapshot covers but that are not yet
+ * archived, by scanning the log up to the snapshot.
  */
 export class OldPlaces {
   readonly #journal: OldJournal;
@@ -35,7 +35,7 @@ export class OldPlaces {
   readonly #checkpoints: ReadonlyMap<number, OldCheckpoint>;
   readonly #found = new PlaceTable();
   #next: number;
-  /** The entry from which on it counts; undefined when nothing is to be found. */
+  /** The log index at which to start scanning. Undefined if no scan is needed. */
   readonly fromIndex: number | undefined;
 
   constructor(journal: OldJournal, { archive, firstIndex }: OldGap) {
@@ -63,7 +63,7 @@ export class OldPlaces {
     this.#next += append.count;
   }
 
-  /** Puts what was found in front of what has been noted since. */
+  /** Prepends the recovered positions to those recorded after the snapshot. */
   finish(): void {
     for (const place of this.#journal.places.capture()) this.#found.add(place);
     this.#journal.places = this.#found;

@@ -17,7 +17,7 @@ import type {
   OldTransaction,
 } from './old-transaction.ts';
 
-/** Values that one transaction may return: its answer is remembered for retries. */
+/** Limit on the values that one transaction returns, because results are cached for retries. */
 const gotMaxBytes = 64 * 1024;
 const integerMax = 2n ** 63n - 1n;
 const integerMin = -(2n ** 63n);
@@ -26,7 +26,7 @@ const integer = /^-?\d{1,19}$/;
 export type TransactionEntry = {
   readonly term: number;
   readonly index: number;
-  /** By the clock of the log. */
+  /** The current log time. */
   readonly nowMs: number;
 };
 
@@ -44,10 +44,10 @@ export type TransactionOutcome =
       readonly answers: readonly OldAnswer[];
       readonly contents: OldContents;
     }
-  /** Nothing has changed: the operation at `place` could not be done. */
+  /** The transaction had no effect, because the operation at index `place` failed. */
   | { readonly type: 'aborted'; readonly place: number; readonly reason: AbortReason };
 
-/** Ends a transaction without effect. Not an error of the program: part of its answer. */
+/** Rolls back a transaction. This is an expected outcome that is reported in the result. */
 class Abort extends Error {
   readonly reason: AbortReason;
 
@@ -57,7 +57,7 @@ class Abort extends Error {
   }
 }
 
-/** What the transaction makes of the contents, at the entry's place in the log. */
+/** Applies a legacy transaction and returns its results and the new contents. */
 export function applyTransaction(
   contents: OldContents,
   journal: OldJournal,
@@ -80,7 +80,7 @@ export function applyTransaction(
       return { type: 'aborted', place: answers.length, reason: error.reason };
     }
   }
-  // Only now can nothing go wrong any more.
+  // The journal is mutable, so append only once the transaction can no longer abort.
   const placement =
     draft.append === undefined ? undefined : appendOld(journal, draft.append, entry, !succeeded);
   const done = answers.map(answer =>
@@ -150,9 +150,9 @@ function operateLock(draft: OldDraft, operation: OldLockOperation): OldAnswer {
   const held = heldLock(draft, operation.lock);
   if (operation.op === 'acquire') {
     if (held !== undefined && held.holder !== operation.holder) throw new Abort('lockHeld');
-    // The index of its entry: greater than every token before it, whoever held the lock.
+    // The log index serves as the fencing token, because it exceeds all earlier tokens.
     const token = held?.token ?? draft.entry.index;
-    // Whoever repeats it, not knowing whether it has the lock, must not cut off what it has.
+    // A holder that retries after an unknown outcome must not shorten its existing lock.
     const expiresAtMs = Math.max(held?.expiresAtMs ?? 0, draft.entry.nowMs + operation.ttlMs);
     const lock = { holder: operation.holder, token, expiresAtMs };
     draft.contents = withLock(draft.contents, operation.lock, lock);
@@ -200,7 +200,7 @@ function get(draft: OldDraft, key: ByteString): OldAnswer {
   return { op: 'got', record: viewOf(record), value: record.value };
 }
 
-/** The time to live of the key stays as it is. */
+/** Increments a key and preserves its expiry time. */
 function add(draft: OldDraft, key: ByteString, by: number): OldAnswer {
   const before = found(draft, key);
   const text = before?.value ?? '0';

@@ -2,67 +2,67 @@ import { type ByteString, byteStringOf } from '../../../common/codec/byte-string
 import { isCount, isTransaction, type OldTransaction } from './old-transaction.ts';
 
 /*
- * Old commands: a length (4 bytes), a JSON header of that length, then the bytes that were
- * posted. They are no longer written.
+ * Decodes the command format of version 0.1: a 4-byte length, a JSON header of that length, then
+ * the raw data. This format is read but never written.
  */
 
-/** Today's begin with the number of a kind, and none has this one; an old length does. */
+/** A legacy command starts with the zero high byte of its length. No current command has code 0. */
 export const isOldCommand = (payload: Uint8Array): boolean => payload[0] === 0;
 
 /** Starts a session. Its id is the index of the log entry that holds this command. */
 type OpenSession = { readonly kind: 'openSession'; readonly nonce: string };
 
-/** Lets time pass, so that what is due expires. Proposed by the leader. */
+/** Proposed by the leader to advance log time, so that keys and locks expire. */
 type Tick = {
   readonly kind: 'tick';
-  /** From now on idempotency keys have this room: what the file of the leader says. */
+  /** A new size limit for idempotency records, from the leader's configuration. */
   readonly idempotencyMaxBytes?: number;
 };
 
-/** The frame in which a command that was sent twice takes effect once. */
+/** The session fields that deduplicate a retried command. */
 type SessionFrame = {
   readonly session: number;
-  /** Counts the commands of the session; a retry has the sequence of the first try. */
+  /** The command's sequence number within its session. A retry reuses the number. */
   readonly sequence: number;
-  /** The client needs no answer any more for sequences below this one. */
+  /** The client no longer needs the results for sequence numbers below this one. */
   readonly ackedBelow: number;
 };
 
-/** Appends a batch of JSON objects to the journal: all of them or none. */
+/** Appends a batch of JSON objects to the journal atomically. */
 type PutRequest = {
   readonly kind: 'put';
   readonly batchId: string;
-  /** A person's own name for this write, so that posting it twice writes it once. */
+  /** A client-chosen key that makes a repeated write take effect only once. */
   readonly idempotencyKey: string | undefined;
-  /** What `idempotencyKey` was used for. */
+  /** Identifies the content of the request that used `idempotencyKey`. */
   readonly fingerprint: string | undefined;
   /** How many objects `data` holds. */
   readonly count: number;
-  /** A JSON array of objects, as it was posted. */
+  /** A JSON array of objects, exactly as submitted. */
   readonly data: Uint8Array;
 };
 export type OldPut = PutRequest & SessionFrame;
 
-/** Reads and writes of keys and locks, and what put_all does: all of it or nothing. */
+/** An atomic transaction over keys, locks and the journal. */
 type OldTransactRequest = { readonly kind: 'transact' } & OldTransaction;
 export type OldTransact = OldTransactRequest & SessionFrame;
 
-/** What clients ask for, once it has its place in a session. */
+/** A client request together with its session fields. */
 export type OldSessionCommand = OldPut | OldTransact;
 export type OldCommand = OpenSession | Tick | OldSessionCommand;
 
 const textMaxLength = 256;
 const decoder = new TextDecoder('utf-8', { fatal: true });
 
-/** Which field of a comparison or an operation is bytes: its length stands in the header. */
+/** The binary field of each comparison or operation. The header stores only its length. */
 const bytesFields = { value: 'value', set: 'value', append: 'data' } as const;
 type OldPart = Readonly<Record<string, unknown>>;
 const bytesFieldOf = (part: OldPart): 'value' | 'data' | undefined =>
   bytesFields[String(part['what'] ?? part['op']) as keyof typeof bytesFields];
 
 /**
- * The command in a log entry; undefined when it is none. An entry stays in the log for ever, so
- * decoding must answer for any bytes, and the same on every server.
+ * Decodes a legacy command, or returns undefined if it is malformed. Committed entries cannot be
+ * removed, so decoding must never throw and must give the same result on every server.
  */
 export function decodeOldCommand(bytes: Uint8Array): OldCommand | undefined {
   if (bytes.length < 4) return undefined;
@@ -136,7 +136,7 @@ function transactOf(header: Header, data: Uint8Array): OldTransact | undefined {
   return { kind: 'transact', ...frame, ...(parts as unknown as OldTransaction) };
 }
 
-/** Puts the bytes back into the fields that hold their lengths. */
+/** Replaces the lengths in a header's binary fields with the data that follows the header. */
 class BytesReader {
   readonly #data: Uint8Array;
   #offset = 0;

@@ -2,25 +2,25 @@ import { PlaceTable } from '../../journal/position-table.ts';
 import { BoundedMap } from './bounded-map.ts';
 import type { OldPlacement } from './old-result.ts';
 
-/** A place from which a reader can count: the entry at `index` starts with object `first`. */
+/** A starting point for scans: the log entry at `index` begins with journal entry `first`. */
 export type OldCheckpoint = { readonly first: number; readonly index: number };
 
-/** With what an old snapshot says, the places of its newest objects can be counted. */
+/** The data in a legacy snapshot from which the positions of journal entries are recomputed. */
 export type OldCounting = {
   readonly checkpoints: OldCheckpoint[];
-  /** Indexes of batches that were refused or repeated, ascending. */
+  /** Log indexes of rejected or duplicate batches, in ascending order. */
   readonly withoutEffect: number[];
-  /** Indexes of transactions whose objects are those of their other branch, ascending. */
+  /** Log indexes of transactions that appended in their failure branch, in ascending order. */
   readonly failureTaken: number[];
 };
 
-/** The objects that people have posted, as they are numbered today. */
+/** The journal state of version 0.1. Its numbering carries over to the current journal. */
 export type OldJournal = {
   readonly rememberedMax: number;
   lastSeq: number;
-  /** Of what is not archived yet, but for what stands before the snapshot: see `counting`. */
+  /** Positions of unarchived entries after the snapshot. Earlier ones derive from `counting`. */
   places: PlaceTable;
-  /** An id that comes again has one row, as in the snapshots: today's table keeps its older one. */
+  /** A reused ID has one row, as in legacy snapshots. `BatchTable` would keep the older row too. */
   readonly byBatchId: BoundedMap<OldPlacement>;
   readonly counting: OldCounting;
 };

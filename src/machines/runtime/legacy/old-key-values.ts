@@ -1,20 +1,20 @@
 import type { ByteString } from '../../../common/codec/byte-string.ts';
 import { PersistentMap } from '../../../common/collections/persistent-map.ts';
 
-/** What stands under a key. Revisions are log indexes. */
+/** A key's value and metadata in version 0.1, where revisions are log indexes. */
 export type OldRecord = {
   readonly value: ByteString;
-  /** The content type of the value, as it was posted. */
+  /** The content type of the value, as supplied by the client. */
   readonly type: string;
   /** Writes since the key was created, the first included. */
   readonly version: number;
   readonly createRevision: number;
   readonly modRevision: number;
-  /** By the clock of the log; undefined: never. */
+  /** Log time at which the key expires. Undefined if it has no TTL. */
   readonly expiresAtMs: number | undefined;
 };
 
-/** Somebody holds the name until it expires. The token of a later holder is always greater. */
+/** A lock that is held until it expires. A later holder always has a greater token. */
 export type OldLock = {
   readonly holder: string;
   readonly token: number;
@@ -23,11 +23,11 @@ export type OldLock = {
 
 type OldDeadline = { readonly key: ByteString } | { readonly lock: string };
 
-/** All that can be read now: one value, never changed, replaced by the next one as a whole. */
+/** All keys and locks, as an immutable value. */
 export type OldContents = {
   readonly keys: PersistentMap<OldRecord>;
   readonly locks: PersistentMap<OldLock>;
-  /** What expires, in the order of its time. */
+  /** Expiring keys and locks, ordered by deadline. */
   readonly deadlines: PersistentMap<OldDeadline>;
 };
 
@@ -37,7 +37,7 @@ export const noContents: OldContents = {
   deadlines: PersistentMap.empty(),
 };
 
-/** OldContents from their keys and locks: what expires when follows from them. */
+/** Builds the contents from keys and locks, deriving the deadline index. */
 export function restoreContents(
   keys: PersistentMap<OldRecord>,
   locks: PersistentMap<OldLock>,
@@ -59,7 +59,7 @@ const deadlineKey = (atMs: number, kind: 'key' | 'lock', name: string): string =
 
 const deadlineMs = (key: string): number => Number.parseInt(key.slice(0, 14), 16);
 
-/** The contents with another record under the key, or with none. */
+/** Returns the contents with the key set to `record`, or deleted if that is undefined. */
 export function withRecord(
   contents: OldContents,
   key: ByteString,
@@ -94,7 +94,7 @@ export function withLock(
   return { ...contents, locks, deadlines };
 }
 
-/** Undefined when it is past its end at a log time, whether it is still there or not. */
+/** Returns the item unless it has expired, even if it has not been removed yet. */
 const ifAlive = <T extends { readonly expiresAtMs: number | undefined }>(
   one: T | undefined,
   nowMs: number,
@@ -109,7 +109,7 @@ export const lockAt = (contents: OldContents, name: string, nowMs: number): OldL
 const ascending = (names: readonly string[]): string[] =>
   names.toSorted((a, b) => (a < b ? -1 : 1));
 
-/** Without what is due, the oldest first and at most `limit` things. */
+/** Removes at most `limit` expired keys and locks, earliest deadline first. */
 export function expired(contents: OldContents, nowMs: number, limit: number): OldContents {
   const due: string[] = [];
   const keys: ByteString[] = [];

@@ -8,7 +8,7 @@ import {
   type OldTransaction,
 } from './old-transaction.ts';
 
-/** What stood behind `TXN` in the records of version 0.1, as a transaction of today. */
+/** Converts the body of a version 0.1 `TXN` line of logs.txt to a current transaction. */
 export function transactionOfOldLine(parts: OldTransaction): Transaction | undefined {
   if (!isTransaction(parts)) return undefined;
   const { compare, success, failure } = parts;

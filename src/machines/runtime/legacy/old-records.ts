@@ -10,15 +10,17 @@ import { addAnswer, type OldSession } from './old-sessions.ts';
 import { createOldState, type OldLimits, type OldState } from './old-state.ts';
 import { addOldUse, addPage, type OldUsePage } from './old-uses.ts';
 
-/* Records of the state as they stood in snapshots of format 1 and backups up to format 2. */
+/* Reads the state records of snapshot format 1 and of backup formats up to 2. */
 
 const jsonMark = '{'.charCodeAt(0);
 const keysBeginning = Buffer.from('{"t":"keys"');
 
-/** Records of today begin with the number of a machine, and none has this one. */
+/** A legacy record is JSON. A current record starts with a machine code, which is never `{`. */
 export const isOldRecord = (record: Uint8Array): boolean => record[0] === jsonMark;
 
-/** A record tells first what it is of: only those of keys are read, the others may be large. */
+/**
+ * Counts the keys in a record. Checks the type prefix first, to avoid parsing other large records.
+ */
 export function keysInOldRecord(record: Uint8Array): number {
   if (!textInUtf8(record.subarray(0, keysBeginning.length)).startsWith(keysBeginning.toString())) {
     return 0;
@@ -36,10 +38,10 @@ type KeyRow = readonly [
   modRevision: number,
   expiresAtMs: number | null,
 ];
-/** Of version 0.1: dated by the stamp of its entry. */
+/** An idempotency record of version 0.1, dated by its log entry's timestamp. */
 type StampedUse = { readonly placement: OldPlacement; readonly wallMs: number };
 
-/** The first record. */
+/** The first record of a legacy snapshot. */
 export type OldHead = {
   readonly t: 'head';
   readonly appliedIndex: number;
@@ -60,7 +62,7 @@ type OldStateRecord =
   | { readonly t: 'withoutEffect' | 'failureTaken'; readonly items: readonly number[] }
   | { readonly t: 'keys'; readonly items: readonly KeyRow[] }
   | { readonly t: 'locks'; readonly items: readonly (readonly [string, OldLock])[] }
-  /** What a revision has changed. Nobody asks for the past any more. */
+  /** The changes of one revision. Ignored, because key history is not migrated. */
   | { readonly t: 'version' };
 
 const recordOf = ([, value, type, version, createRevision, modRevision, expiresAtMs]: KeyRow) => ({
@@ -72,7 +74,7 @@ const recordOf = ([, value, type, version, createRevision, modRevision, expiresA
   expiresAtMs: expiresAtMs ?? undefined,
 });
 
-/** Builds an old state from its records, in their order. */
+/** Rebuilds a legacy state from its snapshot records, which must be added in order. */
 export class OldStateBuilder {
   readonly #state: OldState;
   readonly #keys: (readonly [string, OldRecord])[] = [];
@@ -85,13 +87,13 @@ export class OldStateBuilder {
     this.#state = createOldState(limits);
   }
 
-  /** Throws MalformedBytes. */
+  /** Adds the next record. Throws `MalformedBytes` if it is invalid. */
   add(record: Uint8Array): void {
     let parsed: OldStateRecord;
     try {
       parsed = JSON.parse(textInUtf8(record)) as OldStateRecord;
     } catch {
-      throw new MalformedBytes('a record that is no JSON');
+      throw new MalformedBytes('a legacy snapshot record is not valid JSON');
     }
     this.#add(parsed);
   }
@@ -149,7 +151,7 @@ export class OldStateBuilder {
         for (const index of record.items) journal.counting[record.t].push(index);
         break;
       default:
-        throw new MalformedBytes('a record of an unknown kind');
+        throw new MalformedBytes('a legacy snapshot record has an unknown kind');
     }
   }
 
@@ -167,7 +169,7 @@ export class OldStateBuilder {
     Object.assign(this.#state.uses, idempotency);
   }
 
-  /** The state, once all records were added. */
+  /** Returns the state. Call it after adding all records. */
   finish(): { readonly state: OldState; readonly appliedIndex: number } {
     const locks = PersistentMap.fromSorted(this.#locks);
     this.#state.contents = restoreContents(PersistentMap.fromSorted(this.#keys), locks);

@@ -1,52 +1,54 @@
 import type { ByteString } from '../../../common/codec/byte-string.ts';
 import type { OldRecord } from './old-key-values.ts';
 
-/** What became of a batch: where it stands in the journal and in the log. */
+/** The location of a batch in the journal and in the Raft log. */
 export type OldPlacement = {
   readonly batchId: string;
-  /** Numbers of its first and last object; the journal counts from 1 without gap. */
+  /**
+   * Sequence number of the batch's first entry. Journal entries are numbered from 1 without gaps.
+   */
   readonly first: number;
   readonly last: number;
-  /** The log entry that holds it. */
+  /** Term of the log entry that contains the batch. */
   readonly term: number;
   readonly index: number;
 };
 
-/** The answer of the machines to one log entry. */
+/** The result of applying one legacy log entry. */
 export type OldResult =
   | { readonly kind: 'sessionOpened'; readonly session: number }
   | {
       readonly kind: 'appended';
       readonly placement: OldPlacement;
-      /** An earlier entry had this effect already; this one had none. */
+      /** Whether this entry duplicated an earlier one and so had no effect. */
       readonly isReplay: boolean;
-      /** With an idempotency key: whatever was used within this time is remembered. */
+      /** The deduplication window. Set only if the write had an idempotency key. */
       readonly windowMs?: number;
     }
   | {
       readonly kind: 'transacted';
-      /** The log index: the revision of everything that it has written. */
+      /** The entry's log index, which is also the revision of its writes. */
       readonly revision: number;
-      /** Which branch was taken. */
+      /** Whether the success branch ran. */
       readonly succeeded: boolean;
       readonly answers: readonly OldAnswer[];
     }
-  /** The transaction has had no effect, because of its operation at `place`. */
+  /** The transaction had no effect, because the operation at index `place` failed. */
   | {
       readonly kind: 'aborted';
       readonly revision: number;
       readonly place: number;
       readonly reason: AbortReason;
     }
-  /** Time has passed: what was due has expired. */
+  /** A tick advanced log time. */
   | { readonly kind: 'ticked' }
-  /** The idempotency key names another write. */
+  /** The idempotency key was already used for a different write. */
   | { readonly kind: 'keyConflict'; readonly placement: OldPlacement }
-  /** The room for idempotency keys is taken by such as are promised to be remembered. */
+  /** The idempotency table is full, and no record is old enough to evict. */
   | { readonly kind: 'idempotencyFull' }
-  /** The session, or what it knew of this sequence, is forgotten: the first try may have worked. */
+  /** The session or its cached result was evicted. The first attempt may have committed. */
   | { readonly kind: 'sessionExpired' }
-  /** The entry holds no command. It has no effect. */
+  /** The entry could not be decoded and had no effect. */
   | { readonly kind: 'malformed' };
 
 export type AbortReason =
@@ -56,10 +58,10 @@ export type AbortReason =
   | 'staleToken'
   | 'answerTooLarge';
 
-/** A key without its value. */
+/** A key's metadata without its value. */
 export type RecordView = Omit<OldRecord, 'value'> & { readonly bytes: number };
 
-/** What became of one operation of a transaction. */
+/** The result of one operation of a transaction. */
 export type OldAnswer =
   | { readonly op: 'set'; readonly record: RecordView }
   | { readonly op: 'deleted'; readonly existed: boolean }

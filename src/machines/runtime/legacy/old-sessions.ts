@@ -1,26 +1,26 @@
 import type { OldResult } from './old-result.ts';
 
-/** Sessions and answers beyond these are forgotten, the longest unused first. */
+/** Limits on sessions and cached results. The least recently used are evicted first. */
 export type OldSessionLimits = {
   readonly sessionsMax: number;
-  /** Of one session. */
+  /** Maximum number of cached results per session. */
   readonly answersMax: number;
-  /** Of the values in the answers of all sessions. */
+  /** Maximum total size of the values in all cached results. */
   readonly valuesMaxBytes: number;
 };
 
 export type OldSession = {
-  /** Answers by sequence, in the order of the log. */
+  /** Cached results by sequence number, in log order. */
   readonly answers: Map<number, OldResult>;
-  /** Sequences below this one are no longer known. */
+  /** Results for sequence numbers below this one have been dropped. */
   floor: number;
-  /** Of the values in its answers. */
+  /** Total size of the values in this session's cached results. */
   valueBytes: number;
 };
 
 /**
- * The frames in which a command that was sent twice takes effect once (Raft dissertation §6.3).
- * The order of the map is the order of last use in the log, so all servers forget the same ones.
+ * Client sessions, which deduplicate retried commands (Raft dissertation §6.3). The map is ordered
+ * by last use in the log, so all replicas evict the same sessions.
  */
 export type OldSessions = {
   readonly limits: OldSessionLimits;
@@ -43,7 +43,7 @@ export function openSession(sessions: OldSessions, id: number): void {
   sessions.valueBytes -= oldest[1].valueBytes;
 }
 
-/** The answer that the sequence has had already; undefined when the command is new. */
+/** Returns the cached result or `sessionExpired`, or undefined if the command is new. */
 export function earlierAnswer(
   sessions: OldSessions,
   id: number,
@@ -57,7 +57,7 @@ export function earlierAnswer(
   return session.answers.get(sequence);
 }
 
-/** Keeps the answer for retries, and drops those that the client says it needs no more. */
+/** Caches a result for retries, and drops those that the client has acknowledged. */
 export function rememberAnswer(
   sessions: OldSessions,
   id: number,
@@ -96,7 +96,7 @@ function dropAnswer(sessions: OldSessions, session: OldSession, sequence: number
   session.floor = Math.max(session.floor, sequence + 1);
 }
 
-/** Values are kept as far as there is room; the longest unused sessions lose theirs first. */
+/** Enforces the size limit on cached values, starting with the least recently used session. */
 function forgetValues(sessions: OldSessions): void {
   for (const session of sessions.byId.values()) {
     if (sessions.valueBytes <= sessions.limits.valuesMaxBytes) return;

@@ -20,12 +20,12 @@ import {
 import { addOldUse, createOldUses, mayNotUse, type OldUses } from './old-uses.ts';
 
 /*
- * The machines as they were before there were several: what a log of version 0.1 says is applied by
- * them, unchanged, for all servers must come to the same state that all of them leave together.
- * What was left behind: the past of the keys, which nobody asks for any more.
+ * The state machine of version 0.1. It applies legacy log entries with their original semantics, so
+ * that all servers reach the same state before they upgrade at the same log index. It does not
+ * maintain key history, which the upgrade discards.
  */
 
-/** As they were: they are part of what the old log means. */
+/** The limits of version 0.1. They determine the effect of legacy entries and must not change. */
 export type OldLimits = {
   readonly sessionsMax: number;
   readonly answersPerSessionMax: number;
@@ -77,14 +77,14 @@ type OldEntry = {
   readonly payload: Uint8Array;
 };
 
-/** What an entry has done, and for whom; undefined when nobody waits for it. */
+/** The client request in a legacy entry, and whether it took effect. */
 export type OldOutcome = {
   readonly session: number;
   readonly sequence: number;
   readonly hadEffect: boolean;
 };
 
-/** Applies the command of an entry. What is none has no effect, and no time passes with it. */
+/** Applies a legacy entry. A malformed entry has no effect and does not advance log time. */
 export function applyOld(state: OldState, entry: OldEntry): OldOutcome | undefined {
   const command = decodeOldCommand(entry.payload);
   if (command === undefined) return undefined;
@@ -125,7 +125,7 @@ function transact(state: OldState, { term, index }: OldEntry, command: OldTransa
   return { kind: 'transacted', revision: index, succeeded, answers };
 }
 
-/** Whatever the person's key was used for before, there it ends: what is told is of no matter. */
+/** Appends a batch. Duplicate keys also return `idempotencyFull`: no client sees this result. */
 function put(state: OldState, entry: OldEntry, command: OldPut): OldResult {
   const { uses, clock, journal } = state;
   const { idempotencyKey: key } = command;

@@ -5,11 +5,10 @@ import { decodeOldCommand, type OldTransact } from './old-command.ts';
 import type { OldOperation } from './old-transaction.ts';
 
 /*
- * Commands as lines for people: `SET name1 Jaggu`. What a line leaves out (sessions, batch ids) has
- * no part in what the keys and the journal come to hold.
+ * Formats legacy commands as lines of logs.txt, such as `SET name1 Jaggu`. Session and batch IDs
+ * are omitted, because they do not affect the stored data.
  */
 
-/** The command in one line. */
 export function oldCommandText(payload: Uint8Array): string {
   const command = decodeOldCommand(payload);
   switch (command?.kind) {
@@ -35,7 +34,7 @@ function transactionText(command: OldTransact): string {
   return `TXN ${quoted(parts)}`;
 }
 
-/** One operation in a line, as it is typed at the prompt where there is such a command. */
+/** Formats an operation, using the interactive prompt's syntax where one exists. */
 function operationText(operation: OldOperation): string {
   switch (operation.op) {
     case 'set': {

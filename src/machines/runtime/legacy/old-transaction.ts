@@ -1,7 +1,7 @@
 import { type ByteString, isByteString } from '../../../common/codec/byte-string.ts';
 
 const keyMaxBytes = 1024;
-/** Operations and comparisons of one transaction. */
+/** Maximum total number of operations and comparisons in one transaction. */
 const operationsMax = 1000;
 const textMaxLength = 256;
 const ttlMaxMs = 100 * 365 * 24 * 60 * 60 * 1000;
@@ -21,7 +21,7 @@ export type OldComparison =
       readonly is: OldRelation;
       readonly value: ByteString;
     }
-  /** The lock is held, under this token. */
+  /** True if the lock is held under this token. */
   | { readonly what: 'token'; readonly lock: string; readonly token: number };
 
 export type OldOperation =
@@ -34,9 +34,9 @@ export type OldOperation =
     }
   | { readonly op: 'delete'; readonly key: ByteString }
   | { readonly op: 'get'; readonly key: ByteString }
-  /** Everything but the value. */
+  /** Reads a key's metadata without its value. */
   | { readonly op: 'look'; readonly key: ByteString }
-  /** Adds to a decimal whole number of 64 bits; an absent key counts as 0. */
+  /** Increments a decimal 64-bit integer. An absent key counts as 0. */
   | { readonly op: 'add'; readonly key: ByteString; readonly by: number }
   /** Appends a JSON array of objects to the journal, as put_all does. One per branch. */
   | {
@@ -53,10 +53,10 @@ export type OldOperation =
     }
   | { readonly op: 'renew'; readonly lock: string; readonly token: number; readonly ttlMs: number }
   | { readonly op: 'release'; readonly lock: string; readonly token: number }
-  /** Nothing of the transaction happens unless the lock is held under this token. */
+  /** Aborts the transaction unless the lock is held under this token. */
   | { readonly op: 'guard'; readonly lock: string; readonly token: number };
 
-/** All of `success` when every comparison holds, else all of `failure`; and else nothing at all. */
+/** Atomically runs `success` if every comparison holds, and `failure` otherwise. */
 export type OldTransaction = {
   readonly compare: readonly OldComparison[];
   readonly success: readonly OldOperation[];
@@ -115,7 +115,7 @@ function isOperation(value: unknown): value is OldOperation {
 const hasOneAppend = (operations: readonly OldOperation[]): boolean =>
   operations.filter(({ op }) => op === 'append').length <= 1;
 
-/** Whether the parts make a transaction that every server understands alike. */
+/** Whether the parts form a valid legacy transaction. */
 export function isTransaction(parts: {
   readonly compare: readonly unknown[];
   readonly success: readonly unknown[];

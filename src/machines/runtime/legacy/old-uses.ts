@@ -2,7 +2,7 @@ import { hashOf } from '../../../common/codec/murmur3.ts';
 import { BoundedMap } from './bounded-map.ts';
 import type { OldPlacement } from './old-result.ts';
 
-/** What an idempotency key was used for. */
+/** The write that an idempotency key was used for. */
 export type OldUse = {
   readonly hash: readonly [number, number, number, number];
   readonly placement: OldPlacement;
@@ -15,12 +15,12 @@ export type OldIdempotencyLimits = {
   readonly maxBytes: number;
 };
 
-/** The room that each takes, of that which the leader has told. */
+/** Bytes that each record counts towards the size limit. */
 const bytesPerUse = 64;
 
 /**
- * The writes that people have named themselves, the oldest first. What a key was used for is left
- * out: it decides what is answered and nothing else.
+ * Legacy idempotency records, oldest first. Fingerprints are omitted, because they affect only the
+ * response and not the state.
  */
 export type OldUses = {
   readonly limits: OldIdempotencyLimits;
@@ -40,7 +40,7 @@ export const addOldUse = ({ byHash }: OldUses, use: OldUse): void => {
   byHash.set(use.hash.join(), use);
 };
 
-/** Is the key remembered, or is there no room to remember it? Makes room, if it may. */
+/** Whether the key is a duplicate or the table is full. Evicts old records if it can. */
 export function mayNotUse(uses: OldUses, key: string, nowMs: number): boolean {
   const known = uses.byHash.get(hashOf(key).join());
   if (known !== undefined && nowMs - known.atMs < uses.limits.lifetimeMs) return true;
@@ -69,7 +69,7 @@ function makeRoom(uses: OldUses, nowMs: number): void {
   }
 }
 
-/** A page of them, as it stands in old snapshots: numbers count from those of the page. */
+/** A page of records in a legacy snapshot. Their numbers are stored relative to the page's. */
 export type OldUsePage = {
   readonly term: number;
   readonly first: number;
@@ -77,12 +77,15 @@ export type OldUsePage = {
   readonly atMs: number;
   readonly from: number;
   readonly count: number;
-  /** Words of 32 bits, in base64. */
+  /** The records as 32-bit words, in base64. */
   readonly records: string;
   readonly names: readonly (readonly [number, string])[];
 };
 
-/** Hash of the key (4), of its use (2), id of the batch (4), and, beyond those of the page: */
+/**
+ * Record layout in 32-bit words: key hash (4), request hash (2), batch ID (4), then the first
+ * sequence number, count, log index and time.
+ */
 const words = { key: 0, batch: 6, first: 10, count: 11, index: 12, at: 13, size: 14 };
 
 export function addPage(uses: OldUses, page: OldUsePage): void {

@@ -19,10 +19,10 @@ import type { OldContents } from './old-key-values.ts';
 import type { OldState } from './old-state.ts';
 import type { OldUses } from './old-uses.ts';
 
-/** What an old state becomes: all but what stays as a new state has it. */
+/** The state that an upgrade carries over. Everything else starts from its initial value. */
 export type Upgraded = {
   readonly clock: LogClock;
-  /** The last number that was given out. */
+  /** The last token issued. */
   readonly token: number;
   readonly states: States;
   readonly idempotency: {
@@ -33,13 +33,14 @@ export type Upgraded = {
 };
 
 /**
- * The state of today that an old state becomes at an entry of the log; it must not be used any
- * more. All numbers that were given out before are indexes of the log, and so those that are given
- * out from now on, beyond this index, are greater. Sessions are forgotten: their clients are told
- * that the fate of what they have sent is unknown.
+ * Converts a legacy state to the current format at a log index. The legacy state must not be used
+ * afterwards.
+ *
+ * Legacy tokens and revisions are log indexes, so new ones continue above `index`. Sessions are
+ * dropped, and their clients see an unknown outcome for requests in flight.
  */
 export function upgraded(old: OldState, index: number): Upgraded {
-  // Whole milliseconds, as stamps are.
+  // The current format stores times as integer milliseconds.
   const clock = { ...old.clock, nowMs: Math.floor(old.clock.nowMs) };
   const { keys, granted, token } = withLeases(itemsOf(old.contents, clock.nowMs), index);
   const { lastSeq, places } = old.journal;
@@ -67,17 +68,17 @@ export function upgraded(old: OldState, index: number): Upgraded {
   };
 }
 
-/** Nothing is known of what stood there before. */
+/** A migrated key has no earlier versions. */
 const link = { place: 0, jump: 0, depth: 0 };
 
 type Carried = {
   readonly key: ByteString;
   readonly record: KeyRecord;
-  /** What it has left; undefined: it stays. */
+  /** Remaining TTL. Undefined if the key never expires. */
   readonly ttlMs: number | undefined;
 };
 
-/** Keys and locks that are not past their end, in the order of their keys. */
+/** Returns the unexpired keys and locks in key order. */
 function itemsOf({ keys, locks }: OldContents, nowMs: number): readonly Carried[] {
   const items: Carried[] = [];
   for (const [
@@ -107,14 +108,14 @@ function itemsOf({ keys, locks }: OldContents, nowMs: number): readonly Carried[
 const remaining = (expiresAtMs: number, nowMs: number): number =>
   Math.min(ttlMaxMs, Math.max(0, Math.ceil(expiresAtMs - nowMs)));
 
-/** Keys that begin with byte 0 are the cluster's own today: such a key is found behind byte 1. */
+/** Moves a key out of the reserved range (byte 0) by prepending byte 1 until the key is unused. */
 function ofPeople(key: ByteString, keys: OldContents['keys']): ByteString {
   let free = key;
   while (isReserved(free) || (free !== key && keys.has(free))) free = `\u0001${free}` as ByteString;
   return free;
 }
 
-/** Whatever ends has a lease of its own, with the time that it has left. */
+/** Gives each expiring key or lock a private lease with its remaining TTL. */
 function withLeases(
   items: readonly Carried[],
   index: number,
@@ -144,13 +145,13 @@ function batchesOf({ journal }: OldState): BatchTable {
   return batches;
 }
 
-/** Clients draw UUIDs; a name of their own that nobody could ask for any more is none. */
+/** Whether the current codec can encode a batch ID. Generated UUIDs always pass. */
 const isFit = (batchId: string): boolean =>
   batchId !== '' && Buffer.byteLength(batchId) <= batchIdMaxBytes;
 
 /**
- * Remembered by their key alone: what a request was used to be told by is no longer told, so that
- * the use of an old key counts as the same whatever comes under it.
+ * Migrates idempotency records without their fingerprints, which are not comparable with current
+ * ones. Any request that reuses a migrated key therefore counts as a duplicate.
  */
 function usesOf({ byHash }: OldUses): UseTable {
   const uses = new UseTable();
