@@ -44,7 +44,7 @@ test.serial(
       writeFileSync(path, JSON.stringify(document));
     }
     await until('it is refused', () =>
-      cluster.output(leader).includes(`${leader} leads, and cannot listen on`),
+      cluster.output(leader).includes(`the leader ${leader} cannot listen on`),
     );
     for (const [place, path] of paths.entries()) writeFileSync(path, before[place] ?? '');
     const isTaken = async (): Promise<boolean> => {

@@ -87,7 +87,7 @@ test('SET and GET at the leader, others name it, and without one nobody is named
     t.like(await ask(line), { Success: false });
   }
   const large = await ask(`SET large ${'x'.repeat(100_001)}`);
-  t.like(large, { Success: false, Data: 'a value has at most 100000 bytes' });
+  t.like(large, { Success: false, Data: 'a value must have at most 100000 bytes' });
   t.like(await done(`SET large ${'x'.repeat(100_000)}`), { Data: '' });
 
   for (const service of ['raft.Raft', 'Raft', 'raft.RaftService', 'RaftService']) {

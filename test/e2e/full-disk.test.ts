@@ -86,7 +86,7 @@ test('full disks refuse writes and nothing else, also after a restart, and recov
 
   for (const filler of fillers) rmSync(filler);
   await until('writes are taken', isTaken);
-  t.true(ids.some(id => /the disk has room again/.test(cluster.output(id))));
+  t.true(ids.some(id => /the disk has free space again/.test(cluster.output(id))));
 });
 
 test('one full disk: a follower waits and catches up, a leader refuses until another one leads', async t => {
@@ -129,6 +129,6 @@ test('a vote that finds no room, and no reserve, is one sentence and a stop', as
   );
   t.is(stopped.code, 1);
   const said = cluster.output(stopped.id);
-  t.regex(said, /cannot write to the metadata: the disk is full; make room and start again/);
+  t.regex(said, /cannot write to the metadata: the disk is full; free some space and restart/);
   t.notRegex(said, /\n {4}at |Unhandled|Error:/);
 });

@@ -167,7 +167,7 @@ test.serial('changes that would lose the majority, and other nonsense, are refus
   // It comes back, does not know it yet, and is told.
   cluster.startServer(third);
   t.is(await cluster.exitOf(third), 0);
-  t.regex(cluster.output(third), /its data is still in .*: started and added again, the server/);
+  t.regex(cluster.output(third), /data is still in .*: to rejoin, start the server and add it/);
   // From now on it knows, and waits to be wanted again.
   cluster.startServer(third);
   await says(cluster, third, 'this server was removed from the cluster before, and waits');

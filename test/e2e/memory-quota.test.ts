@@ -131,7 +131,7 @@ test.serial('the smallest heap sets the quota, and a full member installs a snap
   await until('n2 to catch up', async () =>
     (await cluster.view()).members.every(member => (member.applied_index ?? 0) >= commitIndex),
   );
-  t.regex(cluster.output('n2'), /has the snapshot of entry/);
+  t.regex(cluster.output('n2'), /fetched the snapshot at index/);
   t.is((await cluster.send('DELETE', '/v1/kv/k0')).status, 200);
   t.true((await put(cluster, 'new')) < 300);
 });

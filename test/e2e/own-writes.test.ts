@@ -38,7 +38,7 @@ test('a server that is behind answers a read with minIndex when it has the write
   t.is((await read(`server=${other}&minIndex=${index}`)).body, 'after');
   const late = await read(`server=${behind}&minIndex=${index}`, soonMs);
   t.is(late.status, 503);
-  t.regex(late.body, /the entries up to \d+ are applied here, asked for was \d+/);
+  t.regex(late.body, /this server has applied entries up to \d+, but the read requires \d+/);
   await wait(soonMs);
   t.false(isAnswered, 'it does not answer without the write');
 

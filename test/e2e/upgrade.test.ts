@@ -22,7 +22,7 @@ test.serial('old directories are upgraded when all servers are new', async t => 
   await until('a write', async () => (await cluster.send('PUT', '/v1/kv/new', '1')).status < 300);
   for (const id of cluster.ids) {
     await until(`${id} is upgraded`, () => /the data is upgraded/.test(cluster.output(id)));
-    t.regex(cluster.output(id), /the data directory is of an older version/);
+    t.regex(cluster.output(id), /the data directory was written by an older version/);
   }
   // The client server tries a server that was down again after up to a second.
   await cluster.reaches('GREEN');
@@ -47,7 +47,7 @@ test.serial('an upgrade that is killed at any moment is made again', async t => 
   const cluster = await TestCluster.create(t);
   const facts = takeOldDirectories(cluster);
   const begun: readonly ((id: string) => boolean)[] = [
-    id => /the data directory is of an older version/.test(cluster.output(id)),
+    id => /the data directory was written by an older version/.test(cluster.output(id)),
     () => cluster.ids.some(id => /leader of term/.test(cluster.output(id))),
     () => cluster.ids.some(id => /the data is upgraded/.test(cluster.output(id))),
     id => hasNew(cluster, id),

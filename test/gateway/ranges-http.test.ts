@@ -175,7 +175,7 @@ test('a read with an unreachable minIndex returns tooStale with the applied inde
     t.like(body, { status: 503, code: 'tooStale' }, level);
     t.regex(
       String(body['detail']),
-      /^the entries up to \d+ are applied here, asked for was 1\d{6}$/,
+      /^this server has applied entries up to \d+, but the read requires 1\d{6}$/,
     );
   }
 });

@@ -11,7 +11,7 @@ import { alone, only } from '../fixtures/commands.ts';
 function leader(levels: Readonly<Record<string, number>>) {
   const state = createReplicatedState();
   const world = { role: 'leader', levels, isBusy: false, commit: { term: 2, index: 0 } };
-  const raised: number[] = [];
+  const raises: number[] = [];
   const applied: (() => void)[] = [];
   let timers: (() => void)[] = [];
   let advance = (): void => undefined;
@@ -38,7 +38,7 @@ function leader(levels: Readonly<Record<string, number>>) {
       },
       propose: ([payload]: Uint8Array[], tell: (answer: object) => void) => {
         const command: Command | undefined = payload && decodeCommand(payload);
-        if (command?.type === 'raiseLevel' && !world.isBusy) raised.push(command.level);
+        if (command?.type === 'raiseLevel' && !world.isBusy) raises.push(command.level);
         tell({ type: world.isBusy ? 'overloaded' : 'appended', position: {} });
       },
       appliedAt: (_: unknown, tell: () => void) => applied.push(tell),
@@ -53,11 +53,11 @@ function leader(levels: Readonly<Record<string, number>>) {
   const raiser = new LevelRaiser(context as never);
   raiser.start();
   return {
-    ...{ context, state, world, raised },
+    ...{ context, state, world, raises },
     advance: () => advance(),
     /** Commits and applies the proposed raises. */
     apply(): void {
-      state.level = Math.max(state.level, ...raised);
+      state.level = Math.max(state.level, ...raises);
       for (const tell of applied.splice(0)) tell();
       advance();
     },
@@ -78,75 +78,75 @@ export const levelCases: readonly Case[] = [
   {
     title: 'the feature level is raised to the highest level that all members support',
     play: () => {
-      const { advance, apply, wait, world, raised } = leader({ n0: 3, n1: 2, n2: 1 });
+      const { advance, apply, wait, world, raises } = leader({ n0: 3, n1: 2, n2: 1 });
       advance();
-      assert.deepEqual(raised, []);
+      assert.deepEqual(raises, []);
       world.levels = { n0: 3, n1: 2, n2: 2 };
       wait();
-      assert.deepEqual(raised, [2]);
+      assert.deepEqual(raises, [2]);
       apply();
       wait();
-      assert.deepEqual(raised, [2]);
+      assert.deepEqual(raises, [2]);
       world.levels = { n0: 3, n1: 3, n2: 3 };
       wait();
-      assert.deepEqual(raised, [2, 3]);
+      assert.deepEqual(raises, [2, 3]);
     },
   },
   {
     title: 'a new cluster raises its feature level without waiting for members that have not reported',
     play: () => {
-      const { advance, apply, state, world, raised } = leader({ n0: 3, n1: 2, n2: 0 });
+      const { advance, apply, state, world, raises } = leader({ n0: 3, n1: 2, n2: 0 });
       advance();
-      assert.deepEqual(raised, [2]);
+      assert.deepEqual(raises, [2]);
       apply();
       state.clock = { nowMs: 1, term: 1, wallMs: 1 };
       world.levels = { n0: 3, n1: 3, n2: 0 };
       advance();
-      assert.deepEqual(raised, [2]);
+      assert.deepEqual(raises, [2]);
     },
   },
   {
     title: 'a leader that is still replaying its log does not treat the cluster as new',
     play: () => {
-      const { advance, state, world, raised } = leader({ n0: 3, n1: 3, n2: 0 });
+      const { advance, state, world, raises } = leader({ n0: 3, n1: 3, n2: 0 });
       state.appliedIndex = 1;
       world.commit = { term: 1, index: 1 };
       advance();
       world.commit = { term: 2, index: 6 };
       advance();
-      assert.deepEqual(raised, []);
+      assert.deepEqual(raises, []);
     },
   },
   {
     title: 'a feature level raise is not proposed again while it is in flight',
     play: () => {
-      const { advance, apply, raised } = leader({ n0: 3, n1: 2, n2: 2 });
+      const { advance, apply, raises } = leader({ n0: 3, n1: 2, n2: 2 });
       advance();
       advance();
-      assert.deepEqual(raised, [2]);
+      assert.deepEqual(raises, [2]);
       apply();
-      assert.deepEqual(raised, [2]);
+      assert.deepEqual(raises, [2]);
     },
   },
   {
     title: 'a rejected feature level raise is retried',
     play: () => {
-      const { advance, wait, world, raised } = leader({ n0: 3, n1: 2, n2: 2 });
+      const { advance, wait, world, raises } = leader({ n0: 3, n1: 2, n2: 2 });
       world.isBusy = true;
       advance();
       world.isBusy = false;
       wait();
-      assert.deepEqual(raised, [2]);
+      assert.deepEqual(raises, [2]);
     },
   },
   {
     title: 'a follower does not raise the feature level',
     play: () => {
-      const { advance, wait, world, raised } = leader({ n0: 3, n1: 3, n2: 3 });
+      const { advance, wait, world, raises } = leader({ n0: 3, n1: 3, n2: 3 });
       world.role = 'follower';
       advance();
       wait();
-      assert.deepEqual(raised, []);
+      assert.deepEqual(raises, []);
     },
   },
   {

@@ -99,7 +99,7 @@ test('a backup fails, naming the range, if no server can read some journal entri
   });
   t.regex(
     error?.message ?? '',
-    /^the objects 41 to 121 can be read from no server \(n0: object 41 cannot be read here: .*; n1: .*; n2: .*\); no backup was made$/,
+    /^the objects 41 to 121 can be read from no server \(n0: journal entry 41 cannot be read on this server: .*; n1: .*; n2: .*\); no backup was made$/,
   );
 });
 

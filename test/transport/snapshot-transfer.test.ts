@@ -126,7 +126,7 @@ test('an interrupted snapshot transfer resumes at its offset and then copies the
 
   const fetched = await fetcher.fetch('n1' as NodeId);
   t.deepEqual(fetched?.position, position);
-  t.true(said.some(text => text === `goes on with a snapshot of which ${before} bytes are here`));
+  t.true(said.some(text => text === `resuming the snapshot download at byte ${before}`));
   const keys = fetched?.state.states[keysSlot.name] as KeysState | undefined;
   t.is(keys?.keys.size, 20_000);
   t.is(received.lastSeq, 2);
@@ -185,7 +185,7 @@ test('a corrupt snapshot or one from another cluster is rejected along with its 
   t.is(await fetcher.fetch('n1' as NodeId), undefined);
   sent = await fileOf('another' as ClusterId);
   t.is(await fetcher.fetch('n1' as NodeId), undefined);
-  t.regex(said.join(), /is damaged.*the snapshot is of the cluster another/);
+  t.regex(said.join(), /is damaged.*the snapshot belongs to cluster another/);
   t.deepEqual([received.lastSeq, received.throughIndex], [0, 0]);
   sent = sound;
   t.is((await fetcher.fetch('n1' as NodeId))?.position.index, 9 as LogIndex);
@@ -217,7 +217,7 @@ test('a snapshot request from a non-member is rejected', async t => {
     say: text => said.push(text),
   });
   t.is(await fetcher.fetch('n1' as NodeId), undefined);
-  t.regex(said.join(), /n9 is no member/);
+  t.regex(said.join(), /n9 is not a member/);
 });
 
 const position = { term: 1, index: 2 };

@@ -71,7 +71,7 @@ export class Emptying {
   }
 
   #mark(node: NodeId, as: 'open' | 'draining'): void {
-    const mark = { op: 'services.mark', node, as, by: 'who changes the members' } as const;
+    const mark = { op: 'services.mark', node, as, by: 'membership change' } as const;
     const tick = { type: 'tick', idempotencyMaxBytes: undefined, operations: [mark] } as const;
     this.#context.requests.propose([encodeCommand(tick)], () => undefined);
   }

@@ -90,7 +90,7 @@ export const admissionCases: readonly Case[] = [
       assert.equal(notAdmitted(context, [command])?.reason, 'level');
       assert.match(
         notAdmitted(context, [command])?.detail ?? '',
-        /not known to all members.*: n2$/,
+        /members do not support feature level.*: n2$/,
       );
       old = [];
       assert.equal(notAdmitted(context, [command])?.reason, 'raising');

@@ -65,5 +65,5 @@ test('instances of a removed service are logged as ended only after they stop', 
     [],
   );
   const ended = told(log, () => log.report('ended'));
-  t.deepEqual(ended, Array(2).fill('ended web on n0: it is wanted no more'));
+  t.deepEqual(ended, Array(2).fill('ended web on n0: it is no longer needed'));
 });

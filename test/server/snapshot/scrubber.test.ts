@@ -155,7 +155,7 @@ test('the scrubber reports corrupt archive, snapshot and log files', async t => 
       told.some(text => text.includes(name)),
       name,
     );
-  t.true(told.some(text => /stop this server and start it again/.test(text)));
+  t.true(told.some(text => /restart this server/.test(text)));
 });
 
 test('the scrubber discards a corrupt log segment that a snapshot covers', async t => {
@@ -176,7 +176,7 @@ test('the scrubber rewrites a corrupt metadata file from memory', async t => {
   change(directory, /^metadata\.json$/);
   keeper.start();
   await until('the file is rewritten', () => readFileSync(path, 'utf8') === before);
-  t.true(told.some(text => text.startsWith(path) && /written anew/.test(text)));
+  t.true(told.some(text => text.startsWith(path) && /rewriting it/.test(text)));
   t.deepEqual(keeper.damagedFiles, []);
 });
 

@@ -177,7 +177,7 @@ test('a disk that fails while the reserve is made is one sentence, and nothing s
   };
   await t.throwsAsync(watchSpace({ space, close }, { say: () => undefined }), {
     instanceOf: StartupError,
-    message: /cannot write to the data directory: the disk reports an error; check it/,
+    message: /cannot write to the data directory: the disk reported an I\/O error; check it/,
   });
   t.deepEqual([isClosed, disk.paths(), disk.openCount], [true, [], 0]);
 });
