@@ -194,7 +194,9 @@ export class PostedObjects {
       const isRight =
         JSON.stringify(found) === JSON.stringify(expected) &&
         entries.every(({ seq }, offset) => seq === place + 1 + offset);
-      return isRight ? undefined : `${what}: got ${found.slice(0, 3).join()}, expected ${expected[0]}`;
+      return isRight
+        ? undefined
+        : `${what}: got ${found.slice(0, 3).join()}, expected ${expected[0]}`;
     } catch (error) {
       if (!(error instanceof UnreadableObjects)) throw error;
       return isDamaged
@@ -328,7 +330,8 @@ async function fillHole(random: Random, server: PostedObjects): Promise<string |
     const batch = server.batchOf(gap, gap.throughIndex);
     await server.archive.extend(gap, inOrder([batch]));
   }
-  if (gapBeforeLog(server.sources) !== undefined) return 'the gap is still reported after it was filled';
+  if (gapBeforeLog(server.sources) !== undefined)
+    return 'the gap is still reported after it was filled';
   server.post(2);
   await server.save();
   const { length } = server.posted;

@@ -93,7 +93,8 @@ export const levelCases: readonly Case[] = [
     },
   },
   {
-    title: 'a new cluster raises its feature level without waiting for members that have not reported',
+    title:
+      'a new cluster raises its feature level without waiting for members that have not reported',
     play: () => {
       const { advance, apply, state, world, raises } = leader({ n0: 3, n1: 2, n2: 0 });
       advance();

@@ -102,7 +102,8 @@ export async function* batchesFrom(
         if (next > throughSeq) return;
       }
       // Reaching the end of the archive is normal. Only a pass without progress means a gap.
-      if (next === before) throw new UnreadableObjects(next, 'it is in neither the log nor the archive');
+      if (next === before)
+        throw new UnreadableObjects(next, 'it is in neither the log nor the archive');
     }
   } finally {
     release();
@@ -239,7 +240,8 @@ export async function* entriesOf(
   let index = fromIndex;
   let vainCount = 0;
   while (index <= throughIndex) {
-    if (index < log.firstIndex) throw new LogCut(`the log was compacted and now starts at index ${log.firstIndex}`);
+    if (index < log.firstIndex)
+      throw new LogCut(`the log was compacted and now starts at index ${log.firstIndex}`);
     const entries = await log.read({
       fromIndex: index as LogIndex,
       throughIndex: throughIndex as LogIndex,

@@ -30,7 +30,8 @@ export class SnapshotIntake {
   load(position: Position): void {
     const ready = this.#ready;
     this.#ready = undefined;
-    if (ready?.position.index !== position.index) throw new Error(`cannot install the snapshot at index ${position.index}: it was not fetched`);
+    if (ready?.position.index !== position.index)
+      throw new Error(`cannot install the snapshot at index ${position.index}: it was not fetched`);
     this.#options.install(ready.state);
   }
 

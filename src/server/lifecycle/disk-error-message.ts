@@ -10,7 +10,10 @@ const diskReasons: Readonly<Record<string, string>> = {
 /** Formats a storage error as a message that names the cause and the remedy. */
 export function diskSentence(error: Error, where: string): string {
   if (error instanceof DamagedFile) {
-    return `${error.message}: check the disk and restart the server; it recovers lost data from ` + 'its peers';
+    return (
+      `${error.message}: check the disk and restart the server; it recovers lost data from ` +
+      'its peers'
+    );
   }
   const { code } = error as NodeJS.ErrnoException;
   const reason = diskReasons[code ?? ''] ?? `${error.message}; check the disk`;

@@ -22,7 +22,8 @@ export function tellWhatWasFound(
   if (shortfall !== undefined) {
     const { file, why, heldBefore, folder } = shortfall;
     const text =
-      `the log file ${file} is corrupt: ${why}. Recovered the first ${recovered.lastIndex} ` + `of at least ${heldBefore} entries; the rest will be fetched from peers`;
+      `the log file ${file} is corrupt: ${why}. Recovered the first ${recovered.lastIndex} ` +
+      `of at least ${heldBefore} entries; the rest will be fetched from peers`;
     const place = folder === undefined ? '' : `; the unusable data is quarantined in ${folder}`;
     eventLog.say('error', `${text}${place}`);
   }
@@ -46,7 +47,10 @@ export async function watchSpace(
   const listener = {
     filling: (usedFraction: number) => {
       const percent = Math.floor(usedFraction * 100);
-      eventLog.say('warn', `the disk is ${percent} % full; free some space before writes are rejected`);
+      eventLog.say(
+        'warn',
+        `the disk is ${percent} % full; free some space before writes are rejected`,
+      );
     },
     full: (isFull: boolean) =>
       isFull

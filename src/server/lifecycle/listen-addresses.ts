@@ -46,7 +46,10 @@ export class ListeningPlaces {
     this.#moveTo(this.#grpc, address).catch((error: Error) => {
       this.#open.delete(address);
       if (this.#wanted === address) this.#wanted = undefined;
-      this.#eventLog.say('warn', `cannot move to this server's new address ${address}: ${error.message}`);
+      this.#eventLog.say(
+        'warn',
+        `cannot move to this server's new address ${address}: ${error.message}`,
+      );
     });
   }
 

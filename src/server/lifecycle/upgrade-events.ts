@@ -19,7 +19,8 @@ export async function takeUpOldData(
   await findOldPlaces(sources);
   eventLog.say(
     'info',
-    `the data directory was written by an older version and will be upgraded to ${version} ` + 'once all servers run that version; until then reads and writes are rejected',
+    `the data directory was written by an older version and will be upgraded to ${version} ` +
+      'once all servers run that version; until then reads and writes are rejected',
   );
   return host => tellWhenUpgraded(host, eventLog);
 }

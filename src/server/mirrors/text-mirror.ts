@@ -172,7 +172,8 @@ export class TextRecords {
     } catch (error) {
       const { code } = error as NodeJS.ErrnoException;
       throw new StartupError(
-        `cannot write text records to ${this.#folder} (${code}); fix the permissions, or ` + 'start without --text-records',
+        `cannot write text records to ${this.#folder} (${code}); fix the permissions, or ` +
+          'start without --text-records',
       );
     }
   }

@@ -71,6 +71,7 @@ async function moveProblem(
   const isAtHome = before !== undefined && parseAddress(before).port === place.port;
   if (problem === undefined || (problem.code === 'EADDRINUSE' && isAtHome)) return undefined;
   return (
-    `the leader ${identity.id} cannot listen on ${own.address}: ${portReason(problem)}. If ` + 'the address is correct, transfer the leadership first'
+    `the leader ${identity.id} cannot listen on ${own.address}: ${portReason(problem)}. If ` +
+    'the address is correct, transfer the leadership first'
   );
 }

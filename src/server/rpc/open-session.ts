@@ -18,7 +18,12 @@ export const openSession =
   (context: ServerContext): Unary<OpenSessionRequest, OpenSessionReply> =>
   ({ nonce }, reply) => {
     if (nonce.length > nonceMaxLength) {
-      reply({ refused: refused('REFUSAL_INVALID', `the nonce is too long: ${nonce.length} characters, the limit is ${nonceMaxLength}`) });
+      reply({
+        refused: refused(
+          'REFUSAL_INVALID',
+          `the nonce is too long: ${nonce.length} characters, the limit is ${nonceMaxLength}`,
+        ),
+      });
       return;
     }
     const refusal = refusedByDisk(context) ?? refusedByUpgrade(context);

@@ -95,7 +95,8 @@ function understand(
   const known = readConsistency(consistency);
   try {
     if (known === undefined) throw new MalformedBytes('unknown consistency level');
-    if (!Number.isSafeInteger(minIndex)) throw new MalformedBytes('minIndex must be a safe integer');
+    if (!Number.isSafeInteger(minIndex))
+      throw new MalformedBytes('minIndex must be a safe integer');
     const query = decodeQuery(name as QueryName, fields);
     const demand = { consistency: known, maxStalenessMs, minIndex, waitMaxMs };
     return { name: name as QueryName, fields: query, demand };

@@ -104,6 +104,7 @@ async function set(
   } as const;
   const result = await session.transact(only(put));
   if (result?.type === 'done') return { data: '', isDone: true };
-  const reason = result?.type === 'aborted' ? result.reason : 'the write may or may not have been committed';
+  const reason =
+    result?.type === 'aborted' ? result.reason : 'the write may or may not have been committed';
   return { data: parseQuotaError(reason)?.message ?? reason, isDone: false };
 }

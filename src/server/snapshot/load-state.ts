@@ -78,6 +78,7 @@ export async function readState(
 export function demandLevel(path: string, commandLevel: number): void {
   if (commandLevel <= knownLevel) return;
   throw new StartupError(
-    `${path} was written at feature level ${commandLevel}, but this version supports only ` + `up to level ${knownLevel}: use a version at least as new as the one that wrote it`,
+    `${path} was written at feature level ${commandLevel}, but this version supports only ` +
+      `up to level ${knownLevel}: use a version at least as new as the one that wrote it`,
   );
 }

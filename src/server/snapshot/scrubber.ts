@@ -129,7 +129,9 @@ export class FileKeeper {
   ): Promise<void> {
     const { others, fill, say } = this.#options;
     const { firstSeq, lastSeq } = gap;
-    this.#tellOnce(`journal entries ${firstSeq} to ${lastSeq} are missing; fetching them from peers`);
+    this.#tellOnce(
+      `journal entries ${firstSeq} to ${lastSeq} are missing; fetching them from peers`,
+    );
     for (const source of others()) {
       // A download that was cancelled by shutdown must not be retried on the next peer.
       if (this.#stopping.signal.aborted) return;
@@ -154,10 +156,14 @@ export class FileKeeper {
         (await this.#options.dropLogBefore(nextFirstIndex as LogIndex));
       if (isDropped) {
         this.#damagedLog = this.#damagedLog.filter(one => one !== damage);
-        this.#options.say('info', `discarded the corrupt log file ${path}: the snapshot covers all its entries`);
+        this.#options.say(
+          'info',
+          `discarded the corrupt log file ${path}: the snapshot covers all its entries`,
+        );
       } else {
         this.#tellOnce(
-          `the log file ${path} is corrupt: ${why}. Nothing is lost as long as the peers ` + 'have these entries: restart this server to fetch its log from them',
+          `the log file ${path} is corrupt: ${why}. Nothing is lost as long as the peers ` +
+            'have these entries: restart this server to fetch its log from them',
         );
       }
     }

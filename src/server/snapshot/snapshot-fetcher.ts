@@ -187,7 +187,8 @@ export class SnapshotFetcher {
     const file = await nodeFileSystem.openLogFile(path);
     try {
       const first = await copy(file, part, header.sizeBytes, replies);
-      if (part.sizeBytes !== header.sizeBytes) throw new Error('the source ended the transfer early');
+      if (part.sizeBytes !== header.sizeBytes)
+        throw new Error('the source ended the transfer early');
       return { position, first };
     } finally {
       await file.close();
@@ -253,7 +254,10 @@ async function receiving<Result>(
 /** Yields the replies of a call, and fails if the source stays idle for too long. */
 async function* patiently(call: ClientReadableStream<Reply>): AsyncGenerator<Reply> {
   const watch = (): NodeJS.Timeout =>
-    setTimeout(() => call.destroy(new Error(`the source sent nothing for ${silenceMs} ms`)), silenceMs);
+    setTimeout(
+      () => call.destroy(new Error(`the source sent nothing for ${silenceMs} ms`)),
+      silenceMs,
+    );
   let timer = watch();
   try {
     for await (const reply of call) {

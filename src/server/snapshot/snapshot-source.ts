@@ -38,7 +38,10 @@ export class SnapshotSource {
 
   serve(call: Call, { from, fromDirectoryId }: Envelope): void {
     if (!this.#isMember({ id: from, directoryId: fromDirectoryId })) {
-      call.emit('error', { code: status.PERMISSION_DENIED, details: `${from} is not a member of this cluster` });
+      call.emit('error', {
+        code: status.PERMISSION_DENIED,
+        details: `${from} is not a member of this cluster`,
+      });
       return;
     }
     this.#send(call).then(

@@ -181,7 +181,8 @@ export const jobDispatcherCases: readonly Case[] = [
     },
   },
   {
-    title: 'a request that stops waiting gets its response only after its claim in flight is applied',
+    title:
+      'a request that stops waiting gets its response only after its claim in flight is applied',
     play: () => {
       const { open, add, commit, told } = leader();
       const desk = open();
@@ -214,8 +215,7 @@ export const jobDispatcherCases: readonly Case[] = [
     },
   },
   {
-    title:
-      'requests keep their order and are retried after the leader rejects the proposal',
+    title: 'requests keep their order and are retried after the leader rejects the proposal',
     play: () => {
       const { open, add, commit, told, wait, world } = leader();
       add('1', '2');
@@ -248,7 +248,8 @@ export const jobDispatcherCases: readonly Case[] = [
     },
   },
   {
-    title: 'a request sent to a deposed leader does not release jobs claimed through the next leader',
+    title:
+      'a request sent to a deposed leader does not release jobs claimed through the next leader',
     play: () => {
       const { open, add, commit, told, loseLead, append, claims } = leader();
       const desk = open();

@@ -40,13 +40,16 @@ test.serial('a moved server closes its old address after 30 seconds', async t =>
   t.deepEqual([...open], ['127.0.0.1:2']);
 });
 
-test.serial('a server moved back within the grace period keeps its original address open', async t => {
-  mock.timers.enable({ apis: ['setTimeout'] });
-  t.teardown(() => mock.timers.reset());
-  const { open, send } = listening();
-  await send('127.0.0.1:2');
-  mock.timers.tick(10_000);
-  await send('127.0.0.1:1');
-  mock.timers.tick(30_000);
-  t.deepEqual([...open], ['127.0.0.1:1']);
-});
+test.serial(
+  'a server moved back within the grace period keeps its original address open',
+  async t => {
+    mock.timers.enable({ apis: ['setTimeout'] });
+    t.teardown(() => mock.timers.reset());
+    const { open, send } = listening();
+    await send('127.0.0.1:2');
+    mock.timers.tick(10_000);
+    await send('127.0.0.1:1');
+    mock.timers.tick(30_000);
+    t.deepEqual([...open], ['127.0.0.1:1']);
+  },
+);
