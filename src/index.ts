@@ -1,7 +1,6 @@
 /**
- * `gossip-raft`: servers and client servers inside a program of your own. Each of them belongs to
- * the program that starts it, and is to be stopped by it. What talks to a cluster is in
- * `gossip-raft/client`.
+ * `gossip-raft`: embeds servers and gateways in your own program, which is responsible for stopping
+ * them. To connect to a cluster, use `gossip-raft/client`.
  */
 
 export { InvalidArgumentError } from './common/errors/arguments.ts';

@@ -31,11 +31,24 @@ import { changeMembers } from './write/change-members.ts';
 import { type CommandAnswer, CommandPipeline } from './write/command-pipeline.ts';
 
 export type ClusterClientOptions = {
+  /** Must match `clusterName` in the configuration of the servers. */
   readonly clusterName: string;
+  /** Seed servers, at least one. The client discovers the other members from them. */
   readonly servers: readonly ServerAddress[];
+  /**
+   * Backpressure limit in bytes for unacknowledged writes. Further writes fail with `overloaded`.
+   * `connect()` uses `limits.uncommittedMaxBytes`.
+   */
   readonly pendingMaxBytes: number;
+  /**
+   * Milliseconds without progress on pending writes before the client looks for a new leader.
+   * `connect()` uses `timing.electionMs`.
+   */
   readonly stallMs: number;
-  /** Otherwise with the first write: who only reads leaves nothing in the log. */
+  /**
+   * Opens the write session immediately. If false, as with `connect()`, the first write opens it,
+   * so a read-only client appends nothing to the log.
+   */
   readonly connectsAtOnce: boolean;
 };
 
@@ -45,31 +58,31 @@ export type ServerDescription = {
   readonly leader: string | undefined;
   /** Undefined while the server belongs to no cluster. */
   readonly config: Config | undefined;
-  /** Its own fact first. */
+  /** The server's gossip map, starting with its own fact. */
   readonly facts: readonly GossipEntry[];
   readonly connectedPeers: readonly string[];
   readonly startedAtWallMs: number;
   readonly counters: Counters | undefined;
   readonly leaseRemainingMs: number;
-  /** Servers of other clusters that it has met lately. */
+  /** Servers of other clusters that this server has recently been in contact with. */
   readonly foreigners: readonly Foreigner[];
-  /** What its configuration file wants of the members and has not got yet, with the reason. */
+  /** Pending membership changes from the server's configuration file, with reasons. */
   readonly openChanges: readonly string[];
-  /** It lost a part of its log, and has no vote until it holds it again. */
+  /** The server lost log entries and does not vote until it has recovered them. */
   readonly isRecovering: boolean;
-  /** Files of its that cannot be read, and what is missing without one. */
+  /** Descriptions of the server's corrupt or missing files. */
   readonly damagedFiles: readonly string[];
-  /** New writes find no room on its disk. */
+  /** The server has no disk space for new writes. */
   readonly isDiskFull: boolean;
-  /** Of the program that it runs; empty for one from before version 0.2. */
+  /** The server's software version; empty before 0.2. */
   readonly version: string;
-  /** Up to here commands are in use in the cluster, as far as the server has applied. */
+  /** The cluster's feature level in this server's applied state. */
   readonly commandLevel: number;
-  /** Numbers of its machines: what they hold. */
+  /** Metrics of the server's state machines. */
   readonly figures: readonly Figure[];
-  /** Who writes through it now; some of them, when there are very many. */
+  /** Clients that currently write through this server. A long list is truncated. */
   readonly callers: readonly Caller[];
-  /** What has become of jobs there since its start, queue by queue; empty unless it was wanted. */
+  /** Job activity per queue since the server started. Empty unless `wantsQueues` was set. */
   readonly queues: readonly QueueActivity[];
   readonly staleJobTokens: number;
   /** Number of queues left out of `queues` because of the reporting limit. */
@@ -79,19 +92,23 @@ export type ServerDescription = {
 };
 
 export type TransactOptions = {
+  /** Time limit in milliseconds, including retries. Required. */
   readonly timeoutMs: number;
-  /** Under the same key it takes effect once, however often it is sent, through whatever client. */
+  /**
+   * Transactions with the same idempotency key take effect once, even from different clients. By
+   * default, only this client's own automatic retries are deduplicated.
+   */
   readonly idempotency?: Idempotency | undefined;
 };
 export type TransactAnswer = {
   readonly result: TransactionResult;
   readonly leader: string;
-  /** The log entry in which it took effect. */
+  /** Term and index of the log entry that applied the transaction. */
   readonly term: number;
   readonly index: number;
-  /** An earlier request had the effect under this idempotency key. */
+  /** True if this is the stored result of an earlier request with the same idempotency key. */
   readonly isReplay: boolean;
-  /** With an idempotency key: those that were used within this time are remembered. */
+  /** Milliseconds for which idempotency keys are retained. Undefined if no key was given. */
   readonly windowMs: number | undefined;
 };
 
@@ -101,9 +118,12 @@ const describeTimeoutMs = 1000;
 /** A longer timer would fire immediately. */
 const capTimeout = (timeoutMs: number): number => Math.min(timeoutMs, timerMaxMs);
 
-/** Talks to the cluster for people: finds the leader, retries, and says what is certain. */
+/**
+ * gRPC client of a cluster. It discovers the leader and retries across leader changes. Failed
+ * requests reject with a ClusterError, whose `outcome` says whether a write may have committed.
+ */
 export class ClusterClient {
-  /** With which another one reaches the same cluster: in another thread, say. */
+  /** The constructor options, which can create an equivalent client in another thread. */
   readonly options: ClusterClientOptions;
   readonly #directory: ServerDirectory;
   readonly #finder: LeaderFinder;
@@ -133,33 +153,34 @@ export class ClusterClient {
     if (connectsAtOnce) this.#pipeline.start();
   }
 
-  /** People reach us there from now on: the cluster knows of it, and is connected with. */
+  /** Connects to the leader and advertises the address of the gateway that uses this client. */
   openedDoor(door: Door): void {
     this.#checks?.openedDoor(door);
     this.#pipeline.start(door);
   }
 
-  /** The members as far as we know; before any server has answered, those of the file. */
+  /** The known cluster members, or the seed servers until a server has responded. */
   get servers(): readonly ServerAddress[] {
     return this.#directory.addresses;
   }
 
-  /** The configuration file has changed: the servers are to be found there, as far as it knows. */
+  /** Replaces the seed servers, for example after the configuration file has changed. */
   list(servers: readonly ServerAddress[]): void {
     this.#checks?.list(servers);
     this.#directory.list(servers);
   }
 
-  /** The leader that takes our puts; undefined while there is none. */
+  /** The leader that this client sends writes to; undefined while it is not connected to one. */
   get leader(): string | undefined {
     return this.#pipeline.leader;
   }
 
+  /** Total size of the writes that are not acknowledged yet. */
   get pendingBytes(): number {
     return this.#pipeline.pendingBytes;
   }
 
-  /** Writes that went to leaders, and the messages that they shared. */
+  /** Number of commands sent, and of the batched messages that carried them. */
   get sent(): CommandPipeline['sent'] {
     return this.#pipeline.sent;
   }
@@ -172,7 +193,7 @@ export class ClusterClient {
     return transactAnswerOf(answer);
   }
 
-  /** One query of one machine. Rejects with a ClusterError. */
+  /** Runs a state machine query, such as `keys.range`. Rejects with a ClusterError. */
   async query<Name extends QueryName>(
     name: Name,
     query: QueryFields<Name>,
@@ -183,33 +204,33 @@ export class ClusterClient {
     return await ask(this.#calls, name, query, demand, capTimeout(timeoutMs));
   }
 
-  /** A linearizable page; nothing is left out of it. */
+  /** Reads a linearizable page of journal entries, without gaps. */
   async readEntries(range: ObjectRange, timeoutMs: number): Promise<JournalPage> {
     this.#checks?.readEntries(range, timeoutMs);
     const servers = this.servers.map(({ id }) => id);
     return await readObjects(this.#calls, servers, range, capTimeout(timeoutMs));
   }
 
-  /** The page as one server sees it; it may be behind. */
+  /** Reads a page of journal entries from one server, whose data may be stale. */
   async readEntriesAt(server: string, range: ObjectRange, timeoutMs: number): Promise<JournalPage> {
     this.#checks?.readEntriesAt(server, range, timeoutMs);
     return await readObjectsAt(this.#calls, server, range, capTimeout(timeoutMs));
   }
 
-  /** Tells of every change of a machine, once and in order, whatever server dies. */
+  /** Watches a state machine. Each change is delivered once and in order, even across failover. */
   watch<Name extends WatchName>(watch: Omit<WatchOptions<Name>, 'directory'>): ClusterWatch<Name> {
     this.#checks?.watch(watch);
     return new ClusterWatch({ ...watch, directory: this.#directory });
   }
 
-  /** A stream to whoever leads, for workers that want jobs. */
+  /** Opens a stream for claiming jobs, which reconnects when the leader changes. */
   openWork(listener: WorkListener): WorkStream {
     this.#checks?.openWork(listener);
     const ways = { directory: this.#directory, finder: this.#finder, leader: this.leader };
     return new WorkStream(ways, listener);
   }
 
-  /** Hands the leadership over, and resolves with the new leader once it takes writes. */
+  /** Transfers leadership to `to`, or to a voter that the leader picks. Returns the new leader. */
   async transferLeadership(to: string | undefined, timeoutMs: number): Promise<string> {
     this.#checks?.transferLeadership(to, timeoutMs);
     const deadline = Date.now() + timeoutMs;
@@ -227,20 +248,20 @@ export class ClusterClient {
       if (next !== undefined) return next;
       await wait(transferPollMs);
     }
-    throw new ClusterError('noLeader', 'the leadership was given up, no new leader is known yet');
+    throw new ClusterError('noLeader', 'the leadership transfer started, but no new leader is known');
   }
 
-  /** The first server that says it leads, but for the one that has transferred its leadership. */
+  /** Returns the first server, other than the previous leader, that reports being leader. */
   #otherLeaderThan(before: string): Promise<string | undefined> {
     const answers = this.servers.map(async ({ id }) => {
       const { server, facts } = await this.describe(id, describeTimeoutMs);
       const leads = facts[0]?.fact.role === 'leader' && server !== before;
-      return leads ? server : Promise.reject(new Error('it does not lead'));
+      return leads ? server : Promise.reject(new Error('not the leader'));
     });
     return Promise.any(answers).catch(() => undefined);
   }
 
-  /** Adds, moves, removes or replaces members. Resolves once a majority knows of it. */
+  /** Adds, moves, removes or replaces members. Resolves once a majority has the change. */
   async changeMembers(changes: readonly MemberChange[], timeoutMs: number): Promise<void> {
     this.#checks?.changeMembers(changes, timeoutMs);
     return await changeMembers(this.#calls, changes, timeoutMs);
@@ -258,10 +279,10 @@ export class ClusterClient {
     }
     const { config } = this.#directory;
     if (config !== undefined) return config;
-    throw new ClusterError('noLeader', 'no server can be reached that belongs to a cluster');
+    throw new ClusterError('noLeader', 'no cluster member is reachable');
   }
 
-  /** Whether the member answers, with the data directory that the cluster knows of it. */
+  /** Whether the member is reachable and still has the data directory registered for it. */
   async stillHolds(member: Member): Promise<boolean> {
     this.#checks?.stillHolds(member);
     const { id, directoryId } = member;
@@ -269,7 +290,7 @@ export class ClusterClient {
     return directoryId !== undefined && answer?.facts[0]?.fact.directoryId === directoryId;
   }
 
-  /** The member of that name. Rejects with `unknownServer` when there is none. */
+  /** Looks up a member by name. Rejects with `unknownServer` if there is none. */
   async member(name: string, timeoutMs: number): Promise<Member> {
     this.#checks?.member(name, timeoutMs);
     const config = await this.currentConfig(timeoutMs);
@@ -280,7 +301,7 @@ export class ClusterClient {
     throw new ClusterError('unknownServer', text);
   }
 
-  /** What becomes of jobs there is told only to those who want it. */
+  /** Returns one server's status. `wantsQueues` (default false) adds job activity per queue. */
   async describe(
     server: string,
     timeoutMs: number,
@@ -298,11 +319,12 @@ export class ClusterClient {
       }
       return parsed;
     } catch (error) {
-      const text = `${server} answers in words that are not known here (${reasonOf(error)})`;
+      const text = `cannot decode the response from ${server} (${reasonOf(error)})`;
       throw new ClusterError('notUnderstood', text);
     }
   }
 
+  /** Closes all connections and watches, and rejects pending requests. */
   close(): void {
     this.#pipeline.close();
     this.#directory.close();
@@ -355,11 +377,11 @@ function transactAnswerOf({ result, leader, term, index }: CommandAnswer): Trans
     case 'keyReused':
       throw new ClusterError('keyConflict', 'the Idempotency-Key was used for another request');
     case 'idempotencyFull': {
-      const text = 'the room for idempotency keys is taken by such as must be remembered';
+      const text = 'the storage for idempotency keys is full, and none can be evicted yet';
       throw new ClusterError('idempotencyFull', text);
     }
     case 'sessionExpired':
-      throw new ClusterError('outcomeUnknown', 'the session of the request is over');
+      throw new ClusterError('outcomeUnknown', 'the client session has expired');
     default:
       return unreachable(result);
   }

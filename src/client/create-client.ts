@@ -2,7 +2,7 @@ import type { LoadedConfiguration } from '../config/load-configuration.ts';
 import { ClusterClient, type ClusterClientOptions, uncheckedClient } from './cluster-client.ts';
 import type { ServerAddress } from './connection/server-connection.ts';
 
-/** The servers as the configuration file lists them. */
+/** Returns the server addresses in the configuration file. */
 export const serversOf = ({ nodes }: LoadedConfiguration): ServerAddress[] =>
   Object.entries(nodes).map(([id, { host, port }]) => ({ id, host, port }));
 
@@ -19,6 +19,6 @@ export const checkedClientOf = (
     stallMs: configuration.timing.electionMs,
   });
 
-/** The same without argument checks, for code in this package. */
+/** Creates a client without argument checks, for code in this package. */
 export const clientOf: typeof checkedClientOf = (configuration, options) =>
   uncheckedClient(checkedClientOf(configuration, options));

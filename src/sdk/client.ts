@@ -63,24 +63,26 @@ export type { Transaction, TransactionResult } from '../machines/runtime/transac
 export type { ConsistencyName } from '../transport/wire/consistency.ts';
 
 export type ConnectOptions = {
-  /** The configuration file; else that which `GOSSIP_RAFT_CONFIG` names, or the one here. */
+  /**
+   * Path of the configuration file. Defaults to `GOSSIP_RAFT_CONFIG`, or else to
+   * `cluster-configuration.json` in the working directory.
+   */
   readonly config?: string;
 };
 
 const connectSchema = optionsSchema({ config: stringSchema.optional() });
 
 /**
- * A client of the cluster that a configuration file describes. It follows the leader and the
- * members, and keeps the process alive until it is closed. Throws a StartupError with one sentence
- * when the file cannot be used; its methods reject with a ClusterError, whose `outcome` says
- * whether a write may have had an effect.
+ * Creates a client for the cluster in a configuration file. The client follows leader and
+ * membership changes, and keeps the process alive until it is closed. Throws a StartupError if the
+ * file is unusable. Requests reject with a ClusterError, whose `outcome` says whether a write may
+ * have committed.
  */
 export function connect(options: ConnectOptions = {}): ClusterClient {
-  // It would be taken for no options at all, and lead to another cluster.
+  // Ignoring a string argument would silently connect to the default cluster.
   if (typeof options !== 'object') {
     throw new StartupError(
-      `connect(${JSON.stringify(options)}): expected { config: FILE }; the URL of a client ` +
-        'server is given to Queue and Worker in place of a connection',
+      `connect(${JSON.stringify(options)}): expected { config: FILE }; to use a gateway ` + 'URL, pass it directly to Queue or Worker',
     );
   }
   assertArgument('connect', 'options', connectSchema, options);

@@ -54,7 +54,7 @@ function buildSchema(layout: Layout): z.ZodType {
         typeof value === 'string' ? Buffer.byteLength(value) : -1,
       );
     case 'byteString':
-      return sizedSchema('a ByteString (see utf8BytesOf)', layout, value =>
+      return sizedSchema('a ByteString (see encodeUtf8)', layout, value =>
         isByteString(value, layout.max) ? value.length : -1,
       );
     case 'bytes':

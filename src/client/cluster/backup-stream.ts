@@ -16,12 +16,11 @@ import type { ServerCalls } from '../connection/server-calls.ts';
 import type { ServerConnection } from '../connection/server-connection.ts';
 import type { ServerDirectory } from '../connection/server-directory.ts';
 
-/** A server that says nothing for so long is given up. */
+/** A server that sends nothing for this long is treated as failed. */
 const silenceMs = 10_000;
 
-/** What the cluster holds at one moment. */
+/** Describes the state that a backup captures. */
 export type BackupBeginning = {
-  /** Its identity. */
   readonly clusterId: string | undefined;
   readonly position: Position;
   readonly keys: number;
@@ -29,10 +28,10 @@ export type BackupBeginning = {
   readonly lastSeq: number;
 };
 
-/** The whole cluster as of one moment: what comes first says how much there is. */
+/** A point-in-time backup of the cluster. */
 export type BackupStream = {
   readonly header: BackupBeginning;
-  /** Rejects with a ClusterError unless all of it comes. */
+  /** Iteration rejects with a ClusterError if the backup is incomplete. */
   readonly parts: AsyncIterable<BackupPart>;
 };
 
@@ -55,7 +54,7 @@ export async function openBackup(
     return next(replies, attemptMs);
   });
   if (!header || replies === undefined || leader === undefined) {
-    throw new ClusterError('refused', 'the cluster does not know how to make a backup');
+    throw new ClusterError('refused', 'the cluster does not support backups');
   }
   const { clusterId, keys, firstSeq, lastSeq } = header;
   const beginning = {
@@ -69,12 +68,12 @@ export async function openBackup(
 }
 
 function repliesOf(stream: ClientReadableStream<Reply>): Replies {
-  // Told by the iterator, too; one that is given up is no surprise.
+  // The iterator reports errors. This listener keeps a cancelled stream from crashing the process.
   stream.on('error', () => undefined);
   return stream[Symbol.asyncIterator]() as Replies;
 }
 
-/** The state must come from the leader; of the posted objects, the rest may come from others. */
+/** Streams the state from the leader, then the journal entries, which any server can supply. */
 async function* partsOf(
   beginning: BackupBeginning,
   replies: Replies,
@@ -84,7 +83,7 @@ async function* partsOf(
   try {
     yield* partsUntilEnd(replies);
   } catch (error) {
-    const text = `${leader.id} broke off (${(error as Error).message})`;
+    const text = `the backup stream from ${leader.id} failed (${(error as Error).message})`;
     throw new ClusterError('serverUnreachable', `${text}; no backup was made`);
   }
   yield* objectsOf(beginning, { id: leader.id, replies }, directory);
@@ -95,7 +94,7 @@ async function* objectsOf(
   leader: { readonly id: string; readonly replies: Replies },
   directory: ServerDirectory,
 ): AsyncGenerator<BackupPart> {
-  /** Of the servers that have not brought us on. */
+  /** The error of each server that has failed since the last progress. */
   const problems = new Map<string, string>();
   let source = leader;
   let next = firstSeq;
@@ -126,11 +125,11 @@ function unreadable(
   const texts = [...problems].map(([id, text]) => `${id}: ${text}`).join('; ');
   return new ClusterError(
     'unreadable',
-    `the objects ${next} to ${lastSeq} can be read from no server (${texts}); no backup was made`,
+    `no server can read journal entries ${next} to ${lastSeq} (${texts}); no backup was made`,
   );
 }
 
-/** The parts up to the next end, which must say what has come. Throws what is wrong. */
+/** Yields parts up to the next end marker. Throws if they do not match the marker's totals. */
 async function* partsUntilEnd(replies: Replies): AsyncGenerator<BackupPart> {
   const joiner = new PieceJoiner();
   const count = new BackupCount();
@@ -139,11 +138,11 @@ async function* partsUntilEnd(replies: Replies): AsyncGenerator<BackupPart> {
     if (refused) throw new Error(refused.detail);
     if (end?.totals) {
       demandSame(count.totals, end.totals);
-      if (!joiner.isIdle) throw new BrokenBackup('an item is not whole');
+      if (!joiner.isIdle) throw new BrokenBackup('a backup item is incomplete');
       if (end.gap !== '') throw new Error(end.gap);
       return;
     }
-    if (!piece) throw new Error('it sent something unknown');
+    if (!piece) throw new Error('the server sent an unknown message type');
     const part = joiner.add(readPiece(piece));
     if (part === undefined) continue;
     count.add(part);
@@ -157,7 +156,7 @@ async function next(replies: Replies, timeoutMs: number): Promise<Reply> {
     replies.next(),
     wait(timeoutMs, undefined, { signal: late.signal, ref: false }),
   ]).finally(() => late.abort());
-  if (result === undefined) throw new Error(`it said nothing for ${timeoutMs / 1000} s`);
-  if (result.done === true) throw new Error('it ended before it was complete');
+  if (result === undefined) throw new Error(`the server sent nothing for ${timeoutMs / 1000} s`);
+  if (result.done === true) throw new Error('the stream ended before the backup was complete');
   return result.value;
 }

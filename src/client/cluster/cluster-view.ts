@@ -14,9 +14,9 @@ export type ClusterView = Judgement & {
   readonly members: readonly MemberView[];
   /** Undefined while no server belongs to a cluster. */
   readonly clusterId: string | undefined;
-  /** Servers of other clusters that ours have met lately: an address in some file is wrong. */
+  /** Recently seen servers of other clusters, which indicate a misconfigured address. */
   readonly foreigners: readonly ForeignView[];
-  /** Who writes through the leader now. */
+  /** Clients that currently write through the leader. */
   readonly callers: ServerDescription['callers'];
   /** From the leader, or else the most up-to-date server. Empty unless requested. */
   readonly queues: ServerDescription['queues'];
@@ -25,13 +25,13 @@ export type ClusterView = Judgement & {
   readonly omittedQueues: number;
   /** Whether reads and writes fail until an upgrade completes. */
   readonly hasUpgradeOutage: boolean;
-  /** What is still on its way from the members as they are to those that are wanted. */
+  /** Descriptions of the membership changes in progress. */
   readonly changes: readonly string[];
 };
 
 const describeTimeoutMs = 1000;
 
-/** Asks every server for its own view, and joins what they say. */
+/** Requests the status of every server and merges the responses. */
 export async function viewCluster(
   client: ClusterClient,
   options: { readonly wantsQueues?: boolean } = {},
@@ -63,7 +63,7 @@ export async function viewCluster(
 const isLegacyRejection = (error: unknown): boolean =>
   error instanceof ClusterError && error.message.startsWith('this is cluster "');
 
-/** What the servers say together of themselves and each other. */
+/** Merges the servers' descriptions into one view of the cluster. */
 export function joinViews(
   servers: readonly ServerAddress[],
   descriptions: readonly ServerDescription[],
@@ -100,7 +100,7 @@ const newestConfig = (descriptions: readonly ServerDescription[]): Config | unde
     .flatMap(({ config }) => (config === undefined ? [] : [config]))
     .sort((a, b) => compareConfigIds(b.id, a.id))[0];
 
-/** One sentence for each member that is not yet what it is to be. */
+/** Describes each member that is joining or leaving. */
 const changesOf = (members: readonly MemberView[]): string[] =>
   members.flatMap(member => {
     if (member.isLeaving) return [departureOf(member, members)];
@@ -112,34 +112,33 @@ function departureOf({ id }: MemberView, members: readonly MemberView[]): string
   const arriving = members.filter(
     ({ standing, isLeaving }) => !isLeaving && (standing === 'awaited' || standing === 'learner'),
   );
-  if (arriving.length > 0) return `${id} leaves once ${namesOf(arriving)} can vote`;
+  if (arriving.length > 0) return `${id} will be removed once ${namesOf(arriving)} can vote`;
   const stayers = members.filter(
     one => one.standing === 'voter' && !one.isLeaving && !one.isFollowing,
   );
-  if (stayers.length > 0) return `${id} leaves once ${namesOf(stayers)} can follow again`;
+  if (stayers.length > 0) return `${id} will be removed once ${namesOf(stayers)} can reach the leader`;
   return `${id} is leaving`;
 }
 
 function awaitingOf({ id, address, fact }: MemberView, members: readonly MemberView[]): string {
   const level = Math.max(0, ...members.map(({ commandLevel }) => commandLevel ?? 0));
   if (fact === undefined || fact.commandLevel >= level) {
-    return `${id} was added: it is awaited at ${address}`;
+    return `${id} was added: waiting for it to start at ${address}`;
   }
   return (
-    `${id} was added, but its version knows the commands up to level ${fact.commandLevel} only, ` +
-    `and level ${level} is in use: start a newer version there`
+    `${id} was added, but supports only feature level ${fact.commandLevel} and the cluster ` + `uses level ${level}: upgrade that server`
   );
 }
 
 function catchUpOf({ id, fact }: MemberView, members: readonly MemberView[]): string {
-  if (fact?.role === 'fresh') return `${id} has come with another data directory: replace it`;
+  if (fact?.role === 'fresh') return `${id} started with another data directory: replace the member`;
   const last = Math.max(0, ...members.map(one => one.fact?.last.index ?? 0));
-  return `${id} catches up: it holds ${fact?.durable.index ?? 0} of ${last} entries`;
+  return `${id} is catching up: it has ${fact?.durable.index ?? 0} of ${last} entries`;
 }
 
 const namesOf = (members: readonly MemberView[]): string => members.map(({ id }) => id).join(', ');
 
-/** The reachable server that says so itself, in the newest term. */
+/** Returns the reachable server that reports being leader in the highest term. */
 const leaderOf = (descriptions: readonly ServerDescription[]): ServerDescription | undefined =>
   descriptions
     .filter(({ facts }) => facts[0]?.fact.role === 'leader')
@@ -147,11 +146,11 @@ const leaderOf = (descriptions: readonly ServerDescription[]): ServerDescription
 
 const termOf = ({ facts }: ServerDescription): number => facts[0]?.fact.term ?? 0;
 
-/** What files want and have not got; servers that share a file say it together. */
+/** Lists pending changes from the configuration files, merging identical reports. */
 function openChangesOf(descriptions: readonly ServerDescription[]): string[] {
   const tellers = new Map<string, string[]>();
   for (const { server, openChanges } of descriptions) {
     for (const text of openChanges) tellers.set(text, [...(tellers.get(text) ?? []), server]);
   }
-  return [...tellers].map(([text, servers]) => `${text} (says ${servers.join(', ')})`);
+  return [...tellers].map(([text, servers]) => `${text} (reported by ${servers.join(', ')})`);
 }

@@ -2,19 +2,19 @@ import { quorumSize } from '../../consensus/state/quorum.ts';
 import type { MemberView } from './member-view.ts';
 import { quotaWarnings } from './memory-status.ts';
 
-/** GREEN: all is well. YELLOW: it serves, and something is missing. RED: it does not serve. */
+/** GREEN: healthy. YELLOW: available but degraded. RED: unavailable. */
 export type Health = 'GREEN' | 'YELLOW' | 'RED';
 
 export type Judgement = {
   readonly health: Health;
   readonly reason: string;
-  /** How many more voters may fail, whichever they are, before it serves no longer. */
+  /** Number of additional voter failures that the cluster can tolerate. */
   readonly survives: number;
 };
 
 /**
- * Judges by what is wanted: whoever the configuration names shall be there, vote and follow. What
- * counts as a majority is what the leader hears, not what we reach: we may be the one cut off.
+ * The cluster is healthy if every configured member is reachable, votes and follows the leader. The
+ * quorum is assessed from the leader's view, because this client may itself be partitioned.
  */
 export function judgeHealth(members: readonly MemberView[], leader: string | undefined): Judgement {
   const troubles = members.flatMap(member =>
@@ -27,21 +27,21 @@ export function judgeHealth(members: readonly MemberView[], leader: string | und
   const voters = members.filter(({ standing }) => standing === 'voter');
   const following = voters.filter(({ isFollowing }) => isFollowing);
   if (following.length < quorumSize(voters.length)) {
-    const text = `${leader} leads, and no majority follows it`;
+    const text = `the leader ${leader} has no quorum`;
     return { health: 'RED', reason: joined(text, reason), survives: 0 };
   }
   const sound = following.filter(canVoteAndStore);
   const survives = Math.max(0, sound.length - quorumSize(voters.length));
   if (troubles.length > 0) return { health: 'YELLOW', reason, survives };
-  const servers = voters.length === 1 ? 'the server takes' : `all ${voters.length} servers take`;
-  return { health: 'GREEN', reason: `${servers} part`, survives };
+  const servers = voters.length === 1 ? 'the server is' : `all ${voters.length} servers are`;
+  return { health: 'GREEN', reason: `${servers} healthy`, survives };
 }
 
-/** A voter that cannot vote, or store what is written, is of no help when another one fails. */
+/** A voter adds fault tolerance only if it can both vote and persist entries. */
 const canVoteAndStore = ({ isRecovering, isDiskFull, fact }: MemberView): boolean =>
   !isRecovering && !isDiskFull && fact?.isDiskStalled !== true;
 
-/** One line for people, wherever the state of the cluster is told. */
+/** Formats the cluster's health as a one-line summary. */
 export function healthSentence({ health, reason, survives }: Judgement): string {
   if (health === 'RED') return `RED: ${reason}`;
   const more = health === 'YELLOW' ? 'more ' : '';
@@ -56,30 +56,30 @@ function noLeader(members: readonly MemberView[]): string {
   const leader = members.find(({ id }) => id === named?.fact?.leader);
   return leader === undefined || leader.reachable
     ? 'there is no leader'
-    : `${leader.id} leads, but cannot be reached from here`;
+    : `the leader ${leader.id} cannot be reached from here`;
 }
 
-/** What is wrong with one member, in words that go behind its name. */
+/** Lists a member's problems, each worded to follow the member's name. */
 function troublesOf(member: MemberView, leader: string | undefined): string[] {
   const { standing, address, isRecovering, fact } = member;
-  if (standing === 'outside') return ['is no member'];
+  if (standing === 'outside') return ['is not a member'];
   if (standing === 'unknown') return ['cannot be reached'];
-  // It is gone when it is here no more, and nobody waits for it.
+  // A non-voter that is being removed does not affect health.
   if (member.isLeaving && standing !== 'voter') return [];
   const inWay = [
     ...absence(member, leader),
-    ...(isRecovering ? ['has lost a part of its log and gets it from the others'] : []),
-    ...(fact?.isDiskStalled === true ? ['has a disk that does not keep up'] : []),
-    ...(member.isDiskFull ? ['has a full disk, and takes no writes as a leader'] : []),
+    ...(isRecovering ? ['is recovering lost log entries'] : []),
+    ...(fact?.isDiskStalled === true ? ['has a stalled disk'] : []),
+    ...(member.isDiskFull ? ['has a full disk and cannot accept writes as leader'] : []),
     ...damageOf(member),
     ...quotaWarnings(member.figures),
     ...(member.timingProblem === undefined ? [] : [member.timingProblem]),
   ];
   if (inWay.length > 0 || standing === 'voter') return inWay;
-  return [standing === 'awaited' ? `is awaited at ${address}` : 'catches up'];
+  return [standing === 'awaited' ? `has not started yet at ${address}` : 'is catching up'];
 }
 
-/** More files than these are not told one by one. */
+/** Maximum number of corrupt files that are listed by name. */
 const namedFilesMax = 3;
 
 function damageOf({ damagedFiles }: MemberView): string[] {
@@ -87,22 +87,22 @@ function damageOf({ damagedFiles }: MemberView): string[] {
   const named = damagedFiles.slice(0, namedFilesMax).join(', ');
   const more = damagedFiles.length - namedFilesMax;
   const rest = more > 0 ? ` and ${more} more` : '';
-  return [`has damage in its files (${named}${rest})`];
+  return [`has corrupt files (${named}${rest})`];
 }
 
-/** Is it there, and does it take part? */
+/** Reports a member that is unreachable, partitioned or not participating. */
 function absence(member: MemberView, leader: string | undefined): string[] {
   const { reachable, standing, isFollowing, fact } = member;
   if (reachable && fact?.role === 'fresh' && standing !== 'awaited') {
-    return ['takes no part (another data directory)'];
+    return ['is not participating (unexpected data directory)'];
   }
   if (standing === 'awaited') return [];
   if (!reachable) return [isFollowing ? 'cannot be reached from here' : 'cannot be reached'];
   const isCutOff = leader !== undefined && standing === 'voter' && !isFollowing;
-  return isCutOff ? [`is cut off from ${leader}, which leads`] : [];
+  return isCutOff ? [`is partitioned from the leader ${leader}`] : [];
 }
 
-/** What many have in common is said once. */
+/** Joins the problems into one message, grouping members that have the same problem. */
 function sentenceOf(troubles: readonly { readonly id: string; readonly text: string }[]): string {
   const names = new Map<string, string[]>();
   for (const { id, text } of troubles) names.set(text, [...(names.get(text) ?? []), id]);
@@ -114,9 +114,7 @@ function sentenceOf(troubles: readonly { readonly id: string; readonly text: str
 const plurals: Readonly<Record<string, string>> = {
   has: 'have',
   is: 'are',
-  takes: 'take',
-  catches: 'catch',
 };
 
-/** The same of several servers: what is said begins with the verb. */
+/** Pluralizes the verb at the start of a problem description. */
 const pluralOf = (text: string): string => text.replace(/^\w+/, verb => plurals[verb] ?? verb);

@@ -6,13 +6,13 @@ import type { ServerAddress } from '../connection/server-connection.ts';
 
 export type Standing =
   | 'voter'
-  /** Pulls the log, and is to vote when it has caught up. */
+  /** Replicates the log and becomes a voter once it has caught up. */
   | 'learner'
-  /** Was added and has not shown up yet. */
+  /** Was added to the cluster but has not connected yet. */
   | 'awaited'
-  /** Listed in the file, but part of no cluster. */
+  /** Is listed in the configuration file but is not a member. */
   | 'outside'
-  /** It does not answer, and nobody who does knows who the members are. */
+  /** Is unreachable, and no reachable server knows the membership. */
   | 'unknown';
 
 export type MemberView = {
@@ -21,32 +21,32 @@ export type MemberView = {
   readonly address: string;
   readonly reachable: boolean;
   readonly standing: Standing;
-  /** It leads, or the leader has heard of late that it has seen a round of its. */
+  /** The server is the leader, or recently acknowledged one of the leader's heartbeat rounds. */
   readonly isFollowing: boolean;
-  /** It has lost a part of its log, and has no vote until it holds it again. */
+  /** The server lost log entries and does not vote until it has recovered them. */
   readonly isRecovering: boolean;
   readonly damagedFiles: readonly string[];
   readonly isDiskFull: boolean;
-  /** How its settings of time differ from the leader's. */
+  /** Describes how the server's timing settings differ from the leader's. */
   readonly timingProblem: string | undefined;
-  /** It is to go, once the others can do without it. */
+  /** The server will be removed as soon as that is safe. */
   readonly isLeaving: boolean;
   readonly fact: Fact | undefined;
-  /** Age of what is known of it, in milliseconds; 0 when it has told us itself. */
+  /** Age of `fact` in milliseconds; 0 if the server responded directly. */
   readonly ageMs: number;
-  /** What it has done since its start; undefined when it does not answer. */
+  /** Activity counters since the server started; undefined if it is unreachable. */
   readonly counters: ServerDescription['counters'];
-  /** What is left of its lease; 0 when it leads nobody. */
+  /** Time left on the leader lease; 0 if the server is not the leader. */
   readonly leaseRemainingMs: number;
-  /** Of its program; undefined when it does not answer, or is from before version 0.2. */
+  /** Software version; undefined if the server is unreachable or older than 0.2. */
   readonly version: string | undefined;
-  /** The commands that it takes for being in use; undefined when it does not answer. */
+  /** The cluster's feature level according to this server; undefined if it is unreachable. */
   readonly commandLevel: number | undefined;
-  /** What its machines hold; none when it does not answer. */
+  /** State machine metrics; empty if the server is unreachable. */
   readonly figures: ServerDescription['figures'];
 };
 
-/** One server, as it says itself and as the leader hears of it. */
+/** Builds a member's status from its own response and from the other servers' gossip. */
 export function memberView(
   { id, ...endpoint }: ServerAddress,
   config: Config | undefined,
@@ -83,7 +83,7 @@ function standingOf(member: Member | undefined): Standing {
   return member.directoryId === undefined ? 'awaited' : 'learner';
 }
 
-/** Has the leader heard, within an election timeout, that the server has seen a round of its? */
+/** Whether the server acknowledged a heartbeat round of the leader within the election timeout. */
 function isFollowing(id: string, leader: ServerDescription | undefined): boolean {
   if (leader === undefined) return false;
   if (leader.server === id) return true;
@@ -92,7 +92,7 @@ function isFollowing(id: string, leader: ServerDescription | undefined): boolean
   if (own === undefined || heard === undefined) return false;
   const { fact, ageMs } = heard;
   if (fact.term !== own.fact.term) return false;
-  // Who has just voted for it has seen no round of its yet.
+  // A server that has just voted has not seen a heartbeat round of the new term yet.
   const seenAgeMs = fact.seen.term === own.fact.term ? fact.seenAgeMs : 0;
   return ageMs + seenAgeMs <= own.fact.timing.electionTimeoutMs;
 }
@@ -105,13 +105,13 @@ const newestHeard = (
     .flatMap(({ facts }) => facts.filter(({ fact }) => fact.owner === id))
     .sort((a, b) => a.ageMs - b.ageMs)[0];
 
-/** Other settings of time than the leader's cost availability, and are a mistake of the file. */
+/** Describes timing settings that differ from the leader's, which can reduce availability. */
 function timingProblemOf(own: Timing | undefined, leaders: Timing | undefined): string | undefined {
   if (own === undefined || leaders === undefined) return undefined;
   const other = timingNames.filter(name => own[name] !== leaders[name]);
   if (other.length === 0) return undefined;
   const parts = other.map(name => `${name} ${own[name]} instead of ${leaders[name]}`);
-  return `has other timings than the leader (${parts.join(', ')})`;
+  return `has different timing settings from the leader (${parts.join(', ')})`;
 }
 
 const timingNames = ['heartbeatIntervalMs', 'electionTimeoutMs', 'leaseMs'] as const;

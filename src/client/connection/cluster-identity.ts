@@ -1,10 +1,9 @@
-/** How a request names the cluster; an empty identity is one that is not known yet. */
+/** Identifies the target cluster in a request. `clusterId` is empty until it is known. */
 export type NamedCluster = { readonly clusterName: string; readonly clusterId: string };
 
 /**
- * The cluster that a client talks to: by name at first, then by the identity that most of the
- * servers of its file bear. Not by that of the first one which answers: its address may be wrong in
- * the file, and belong to another cluster of the same name.
+ * Determines the cluster ID by majority among the configured servers. The first response is not
+ * enough: a misconfigured address may lead to another cluster with the same name.
  */
 export class ClusterIdentity {
   readonly #clusterName: string;
@@ -23,12 +22,12 @@ export class ClusterIdentity {
     return this.#clusterId !== '';
   }
 
-  /** A server has said to which cluster it belongs. */
+  /** Records the cluster ID that a server reported. */
   told(server: string, clusterId: string): void {
     this.#told.set(server, clusterId);
   }
 
-  /** Draws the conclusion from what these servers have said; true when it is another one. */
+  /** Adopts the ID that most of `servers` reported. Returns true if the ID changed. */
   decide(servers: readonly string[], isLastWord: boolean): boolean {
     for (const server of this.#told.keys()) {
       if (!servers.includes(server)) this.#told.delete(server);
@@ -36,7 +35,7 @@ export class ClusterIdentity {
     const [best] = [...this.#votes()].sort(([, a], [, b]) => b - a);
     if (best === undefined || best[0] === this.#clusterId) return false;
     const isMajority = best[1] > servers.length / 2;
-    // Once it is known, it takes a majority to change it.
+    // A plurality suffices once all requests have finished, but only a majority changes a known ID.
     const isEnough = isMajority || (isLastWord && !this.isKnown);
     if (isEnough) [this.#clusterId] = best;
     return isEnough;

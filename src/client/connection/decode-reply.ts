@@ -2,14 +2,14 @@ import { MalformedBytes } from '../../common/codec/byte-reader.ts';
 import { ClusterError } from '../../common/errors/cluster-error.ts';
 import { MalformedMessage } from '../../transport/wire/validate.ts';
 
-/** What a server has said, if it makes sense here; it may be of another version. */
+/** Runs a decoder and reports malformed input, as from another version, as `notUnderstood`. */
 export function understood<Meaning>(read: () => Meaning): Meaning {
   try {
     return read();
   } catch (error) {
     const isOfWords = error instanceof MalformedMessage || error instanceof MalformedBytes;
     if (!isOfWords) throw error;
-    const text = `a server answers in words that are not known here (${error.message})`;
+    const text = `cannot decode the response from a server (${error.message})`;
     throw new ClusterError('notUnderstood', text);
   }
 }

@@ -6,38 +6,40 @@ import { absenceError, type Search } from './no-leader-error.ts';
 import type { ServerConnection } from './server-connection.ts';
 import type { ServerDirectory } from './server-directory.ts';
 
-/** Nobody waits longer for servers that are silent. */
+/** Timeout of the first search, which does not wait for an election. */
 const patienceMs = 300;
-/** A deposed leader may not know it yet: so long after it, its successor may still speak up. */
+/**
+ * Extra wait after a server claims leadership, in case it is deposed and its successor responds.
+ */
 const successorMs = 20;
-/** So long servers wait for their election before they say that they do not lead. */
+/** Minimum time for which a server holds a repeated probe open, in case it wins an election. */
 const electionMs = 500;
-/** Whoever has not said it so long after that is silent: the next search shall not wait for it. */
+/** Time allowed for the response after that long poll ends. */
 const lateMs = 100;
 /**
- * A search takes at least so long, growing: thousands of clients may look for a leader at once, and
- * servers that are busy with their questions elect none.
+ * Exponential backoff between searches. Without it, probes from thousands of clients could keep the
+ * servers too busy to elect a leader.
  */
 const pauseMs = { first: 50, growth: 1.25, most: 1000 };
-/** Whoever has not searched for so long begins at once again. */
+/** The backoff resets after this long without a search. */
 const quietMs = 5000;
 
 type Answer = {
   readonly connection: ServerConnection;
-  /** In which it leads, as it says itself; undefined: it does not lead. */
+  /** The term in which the server claims to be leader; undefined if it is not the leader. */
   readonly leadsTerm: number | undefined;
-  /** It belongs to a cluster. */
+  /** The server belongs to a bootstrapped cluster. */
   readonly isFounded: boolean;
 };
 
 /**
- * Finds the leader, for all who need it at a client. Only what a server says of itself counts:
- * others go on naming a leader that is frozen or cut off until they have elected the next one.
+ * Leader discovery, shared by all requests of a client. It trusts only a server's claim about
+ * itself, because followers keep naming a frozen or partitioned leader until the next election.
  */
 export class LeaderFinder {
   readonly #directory: ServerDirectory;
   #search: Promise<ServerConnection | undefined> | undefined;
-  /** Since it was quiet, or there was a leader. */
+  /** Number of searches since the backoff was reset. */
   #searchCount = 0;
   #searchedAtMs = Number.NEGATIVE_INFINITY;
   #turn = 0;
@@ -47,20 +49,20 @@ export class LeaderFinder {
     this.#directory = directory;
   }
 
-  /** Who said in the last search that it leads. */
+  /** The leader found by the last search. */
   get leader(): string | undefined {
     return this.#seen?.leader;
   }
 
-  /** Why nobody has done what only a leader can do, as the last search has shown. */
+  /** The error for a request that no leader served, based on the last search. */
   get absence(): ClusterError {
     return absenceError(this.#seen);
   }
 
   /**
-   * The server that leads the newest term, or the one that whoever led before has named as its
-   * successor. If there is none, one of those that have answered: it will say why it takes nothing.
-   * Undefined only when there are no servers, or when none was found in `leftMs`.
+   * Returns the connection to `successor` if it is known, or else to the leader with the highest
+   * term. Without a leader, returns another server, whose refusal will give the reason. Returns
+   * undefined only if there are no servers or the search exceeds `remainingMs`.
    */
   find(successor?: string, leftMs?: number): Promise<ServerConnection | undefined> {
     const named = this.#directory.connections.find(({ id }) => id === successor);
@@ -92,7 +94,7 @@ export class LeaderFinder {
     return others[this.#turn % others.length];
   }
 
-  /** The first search waits for nothing. */
+  /** Advances the backoff and returns the minimum duration of this search; 0 for the first. */
   #pauseMs(): number {
     const nowMs = performance.now();
     if (nowMs - this.#searchedAtMs > quietMs) this.#searchCount = 0;
@@ -100,14 +102,14 @@ export class LeaderFinder {
     this.#searchedAtMs = nowMs;
     if (this.#searchCount === 1) return 0;
     const { first, growth, most } = pauseMs;
-    // Of many that have lost the same leader, each comes in a moment of its own.
+    // Jitter spreads out clients that lost the same leader.
     return Math.min(most, first * growth ** (this.#searchCount - 2)) * (0.5 + Math.random() / 2);
   }
 }
 
 /**
- * Resolves with those that have answered when no other one is worth waiting for: at once when one
- * leads, else not before the pause is over. Meanwhile they wait for their election.
+ * Probes all servers. Resolves shortly after one claims leadership, or else after at least
+ * `atLeastMs`. Repeated probes are long polls, so an election winner responds immediately.
  */
 function askAll(
   connections: readonly ServerConnection[],
@@ -135,7 +137,7 @@ function askAll(
   });
 }
 
-/** Old servers answer with all that they know, their own fact first. */
+/** Returns the server's term if it is leader. Older servers report this only in their own fact. */
 function termLed({ description }: DescribeReply): number | undefined {
   const [own] = description?.facts ?? [];
   if (own === undefined || description?.leadsTerm !== undefined) return description?.leadsTerm;

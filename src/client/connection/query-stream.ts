@@ -19,8 +19,8 @@ type Asked = {
 };
 
 /**
- * The queries to one server: those of a turn of the event loop share a message. The stream is
- * opened by the first one, and by the next one after it was lost.
+ * Sends queries to one server, batching those of one event-loop iteration into one message. The
+ * stream is opened on demand, and reopened by the next query after a failure.
  */
 export class QueryStream {
   readonly #open: () => Call;
@@ -42,7 +42,7 @@ export class QueryStream {
     return new Promise((resolve, reject) => {
       this.#count += 1;
       const id = this.#count;
-      const expire = (): void => this.#take(id)?.reject(new Error('no answer in time'));
+      const expire = (): void => this.#take(id)?.reject(new Error('the query timed out'));
       const timer = setTimeout(expire, timeoutMs);
       const deadlineMs = Date.now() + timeoutMs;
       this.#asked.set(id, { query, deadlineMs, timer, resolve, reject });
@@ -94,7 +94,7 @@ export class QueryStream {
     return one;
   }
 
-  /** Whoever waits for an answer on it waits in vain. */
+  /** Rejects the queries that were sent on a failed stream. Unsent queries use the next stream. */
   #lose(call: Call, error: Error): void {
     if (this.#call !== call) return;
     this.#call = undefined;

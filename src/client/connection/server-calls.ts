@@ -9,21 +9,21 @@ import type { ServerDirectory } from './server-directory.ts';
 
 const attemptTimeoutMs = 1000;
 const pauseMs = 50;
-/** Whoever has not answered is asked last for so long. */
+/** An unresponsive server is tried last for this long. */
 const silentMs = 10_000;
 
-/** Single questions to one server, to any, or to the leader: asked until they are answered. */
+/** Sends a request to one server, or with retries to any server or to the leader. */
 export class ServerCalls {
   readonly #directory: ServerDirectory;
   readonly #finder: LeaderFinder;
-  /** Who has answered as the leader last. */
+  /** The server that most recently responded as leader. */
   #leader: string | undefined;
   readonly #hint: () => string | undefined;
   #turn = 0;
-  /** Until when a server that has not answered is asked last. */
+  /** For each unresponsive server, the time until which it is tried last. */
   readonly #silent = new Map<string, number>();
 
-  /** `hint` names the server that leads, as far as is known. */
+  /** `hint` returns the presumed leader, if one is known. */
   constructor(
     directory: ServerDirectory,
     finder = new LeaderFinder(directory),
@@ -50,7 +50,7 @@ export class ServerCalls {
     return reply;
   }
 
-  /** Asks one server after the other, until one of them can answer. */
+  /** Tries each server in turn until one serves the request. */
   async askAny<Reply extends { refused?: Refused | null }>(
     timeoutMs: number,
     ask: (connection: ServerConnection, attemptMs: number) => Promise<Reply>,
@@ -62,7 +62,7 @@ export class ServerCalls {
     for (const [place, connection] of servers.entries()) {
       const leftMs = deadline - Date.now();
       if (leftMs <= 0) break;
-      // The next one needs time, too.
+      // Leave time for the remaining servers.
       const isLast = place === servers.length - 1;
       const attemptMs = Math.min(attemptTimeoutMs, isLast ? leftMs : leftMs / 2);
       const reply = await ask(connection, attemptMs).catch(() => undefined);
@@ -75,7 +75,7 @@ export class ServerCalls {
     throw new ClusterError('serverUnreachable', 'no server can be reached');
   }
 
-  /** Every call starts with the next one, so that the work is shared. */
+  /** Orders the servers round-robin to spread load, with unresponsive servers last. */
   #inTurn(): readonly ServerConnection[] {
     const { connections } = this.#directory;
     this.#turn = (this.#turn + 1) % connections.length;
@@ -87,8 +87,8 @@ export class ServerCalls {
   }
 
   /**
-   * Asks one server after the other until one of them answers as the leader. Who was asked for a
-   * change and has not answered may have made it.
+   * Retries until the leader serves the request or the timeout expires. With `isChange`, an attempt
+   * that got no response may have taken effect, so a timeout is reported as `outcomeUnknown`.
    */
   async askLeader<Reply extends { refused?: Refused | null }>(
     timeoutMs: number,
@@ -123,7 +123,7 @@ export class ServerCalls {
 const isOfLeader = ({ refused }: { refused?: Refused | null }): boolean =>
   refused?.reason !== 'REFUSAL_NOT_LEADER';
 
-/** Why a leader has not done it yet, for the end; throws what asking again would not change. */
+/** Throws if the refusal is permanent. Otherwise returns the refusal to report on a timeout. */
 function refusalForNow(reply: { refused?: Refused | null } | undefined): Refused | undefined {
   const refusal = reply?.refused ?? undefined;
   if (refusal !== undefined && !isForNow(refusal)) throw refusalError(refusal);
@@ -136,31 +136,33 @@ function noAnswer(
   absence: ClusterError,
 ): ClusterError {
   if (mayHaveEffect) {
-    const open = 'the leader has not said in time whether it has done it; it may yet';
+    const open = 'the leader did not confirm the change in time; it may still take effect';
     return new ClusterError('outcomeUnknown', open);
   }
   return obstacle === undefined ? absence : refusalError(obstacle);
 }
 
-/** Unless the connection was never there. */
+/** A request may have reached the server unless the connection was never established. */
 const wasSent = (error: unknown): boolean =>
   !/No connection established/.test((error as Partial<ServiceError> | undefined)?.details ?? '');
 
 export const unreachableServer = (server: string): ClusterError =>
   new ClusterError('serverUnreachable', `the server ${server} cannot be reached`);
 
-/** A leader that has not applied yet what is asked for may do so soon. */
+/**
+ * Whether a retry may succeed. For example, a lagging leader will soon apply the required index.
+ */
 const isForNow = ({ reason }: Refused): boolean =>
   reason === 'REFUSAL_NOT_LEADER' ||
   reason === 'REFUSAL_TRANSFERRING' ||
   reason === 'REFUSAL_EMPTYING' ||
   reason === 'REFUSAL_TOO_STALE';
 
-/** The leader is another server; or this one belongs to another cluster. */
+/** Whether the request reached a non-leader or a server of another cluster. */
 export const isElsewhere = (refused: Refused | null | undefined): boolean =>
   refused?.reason === 'REFUSAL_NOT_LEADER' || refused?.reason === 'REFUSAL_WRONG_CLUSTER';
 
-/** Reasons that a newer server may give, and that we do not know, are not among them. */
+/** Maps refusal reasons to error codes. Unlisted reasons become `notUnderstood`. */
 const refusalCodes: Readonly<Partial<Record<Refused['reason'], ClusterErrorCode>>> = {
   REFUSAL_NOT_LEADER: 'noLeader',
   REFUSAL_TRANSFERRING: 'noLeader',
@@ -182,6 +184,6 @@ const refusalCodes: Readonly<Partial<Record<Refused['reason'], ClusterErrorCode>
 
 export const refusalError = ({ reason, detail, oldest }: Refused): ClusterError =>
   new ClusterError(refusalCodes[reason] ?? 'notUnderstood', detail, {
-    // Words of another program: a number that is none is as good as none.
+    // The value comes from the network, so ignore it unless it is a valid integer.
     oldest: Number.isSafeInteger(oldest) ? oldest : undefined,
   });

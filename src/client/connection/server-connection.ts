@@ -33,7 +33,7 @@ export type ServerAddress = Endpoint & { readonly id: string };
 
 type Callback<Reply> = (error: ServiceError | null, reply?: Reply) => void;
 
-/** A server that knew no stream of queries may have been replaced by a newer one. */
+/** After this long, try the query stream again: the server may have been upgraded. */
 const singlyMs = 60_000;
 /** Work and backup streams per channel. The rest is reserved for reads and writes. */
 const longStreamsMax = streamsMax / 2;
@@ -43,13 +43,13 @@ export class ServerConnection {
   readonly id: string;
   readonly #address: ServerAddress;
   readonly #client: ClientToServerClient;
-  /** Watches last, and a connection has room for a thousand: nothing else may wait for them. */
+  /** Watches have their own channel, so that they cannot use up the HTTP/2 streams of requests. */
   #watches: ClientToServerClient | undefined;
   /** The channels that carry work and backup streams, starting with the main channel. */
   readonly #channels: { readonly client: ClientToServerClient; streamCount: number }[];
   readonly #cluster: () => NamedCluster;
   readonly #queries: QueryStream;
-  /** Servers before 0.3 take each query by itself; this one does until then. */
+  /** Until this time, queries use unary calls, because servers before 0.3 have no query stream. */
   #singlyUntilMs = 0;
 
   constructor(address: ServerAddress, cluster: () => NamedCluster) {
@@ -111,12 +111,12 @@ export class ServerConnection {
     );
   }
 
-  /** `door` is where people reach us. */
+  /** Opens the session's acknowledgement stream and advertises the gateway, if there is one. */
   openAcks(sessionId: number, door?: Door): ClientReadableStream<AckReply> {
     return this.#client.ackEntries({ ...this.#cluster(), sessionId, door: door ?? null });
   }
 
-  /** All of it, at the leader; with a range, only these posted objects. */
+  /** Streams a full backup from the leader or, with `range`, only those journal entries. */
   backup(range?: BackupRange): ClientReadableStream<BackupReply> {
     return this.#openLongStream(client =>
       client.backup({ ...this.#cluster(), range: range ?? null }),

@@ -7,10 +7,10 @@ import { ClusterIdentity, type NamedCluster } from './cluster-identity.ts';
 import { closedError } from './no-leader-error.ts';
 import { type ServerAddress, ServerConnection } from './server-connection.ts';
 
-/** How often one of the servers is asked who belongs to the cluster. */
+/** Interval between membership polls. Each poll goes to one server. */
 const askIntervalMs = 1000;
 const askTimeoutMs = 1000;
-/** A connection that is no longer wanted may finish what is under way. */
+/** Time that a removed connection stays open, so that requests in flight can finish. */
 const partingMs = 5000;
 
 type DirectoryEntry = {
@@ -19,8 +19,8 @@ type DirectoryEntry = {
 };
 
 /**
- * The servers of the cluster, with a connection to each: at first those of the configuration file,
- * then whoever the servers themselves say are members.
+ * Keeps a connection to each cluster member. It starts with the seed servers from the configuration
+ * file, then follows the membership that the servers report.
  */
 export class ServerDirectory {
   readonly #identity: ClusterIdentity;
@@ -47,7 +47,7 @@ export class ServerDirectory {
     return this.#entries.map(({ connection }) => connection);
   }
 
-  /** The cluster that these servers are taken for. */
+  /** The cluster name and ID to send with requests. */
   get cluster(): NamedCluster {
     return this.#identity.cluster;
   }
@@ -56,7 +56,7 @@ export class ServerDirectory {
     return this.#isClosed;
   }
 
-  /** A stream that is to be closed with the directory, unless it is closed before. */
+  /** Registers a stream to be closed together with the directory. */
   keep(stream: { close(): void }): void {
     this.#streams.add(stream);
   }
@@ -66,9 +66,9 @@ export class ServerDirectory {
   }
 
   /**
-   * Resolves when the cluster's identity is known, or no server can tell it. Asked before anything
-   * else: what is asked without it may be answered by a server of another cluster. Rejects with a
-   * ClusterError when the directory is closed.
+   * Resolves when the cluster ID is known or no server can provide it. Call this before a request:
+   * without the ID, a server of another cluster could serve it. Rejects with a ClusterError if the
+   * directory is closed.
    */
   async identify(): Promise<void> {
     if (this.#isClosed) throw closedError();
@@ -79,12 +79,12 @@ export class ServerDirectory {
     await this.#identifying;
   }
 
-  /** The newest configuration that a server has told us of. */
+  /** The newest membership configuration that any server has reported. */
   get config(): Config | undefined {
     return this.#config;
   }
 
-  /** Follows the members from now on, until it is closed. */
+  /** Starts polling the membership until `close` is called. */
   start(): void {
     this.identify().catch(() => undefined);
     this.#timer = setInterval(() => {
@@ -100,7 +100,7 @@ export class ServerDirectory {
     for (const { connection } of this.#entries) connection.close();
   }
 
-  /** Takes note of a configuration; older ones, and those of other clusters, change nothing. */
+  /** Adopts a configuration, unless it is outdated or belongs to another cluster. */
   follow(config: Config): void {
     if ((config.clusterId ?? '') !== this.cluster.clusterId) return;
     if (this.#config !== undefined && compareConfigIds(config.id, this.#config.id) <= 0) return;
@@ -108,7 +108,7 @@ export class ServerDirectory {
     this.#reconnect();
   }
 
-  /** The configuration file lists these servers now. */
+  /** Replaces the seed servers and updates the connections. */
   list(listed: readonly ServerAddress[]): void {
     this.#listed = listed;
     this.#reconnect();
@@ -147,7 +147,7 @@ export class ServerDirectory {
     if (connection !== undefined) await this.#ask(connection);
   }
 
-  /** A majority that agrees need not wait for those that are down. */
+  /** Polls all servers. Resolves as soon as a majority agrees on the cluster ID. */
   #askAll(): Promise<void> {
     return new Promise(resolve => {
       const asked = this.connections.map(connection =>
@@ -164,7 +164,8 @@ export class ServerDirectory {
   }
 
   async #ask(connection: ServerConnection): Promise<void> {
-    // Who refuses our name belongs to no cluster of ours, whatever its identity.
+    // A refusal of a request without an ID means that the cluster name differs, so the ID in that
+    // refusal must not count.
     const hasIdentity = this.#identity.isKnown;
     const { description, refused } = await connection.describe(askTimeoutMs, { isBrief: true });
     const config = description?.config ? readConfig(description.config) : undefined;
@@ -177,7 +178,7 @@ export class ServerDirectory {
   #decide(isLastWord: boolean): void {
     const servers = this.connections.map(({ id }) => id);
     if (!this.#identity.decide(servers, isLastWord)) return;
-    // What was known of the other cluster says nothing about this one.
+    // The cluster ID changed, so the previous membership no longer applies.
     this.#config = undefined;
     this.#reconnect();
   }

@@ -6,30 +6,30 @@ import type { ServerDirectory } from './server-directory.ts';
 
 export type WorkWord = Pick<WorkRequest, 'want' | 'settle'>;
 export type WorkListener = {
-  /** A leader listens, which knows nothing of who waits here: it is told anew. */
+  /** Called on each new connection to a leader. The listener must resend its pending claims. */
   opened(): void;
   replied(id: string, jobs: Uint8Array | undefined): void;
 };
 
 const retryMs = 50;
-/** A leader speaks every second. */
+/** The leader sends a keep-alive every second. */
 const silenceMs = 3500;
 
 type Call = ClientDuplexStream<WorkRequest, WorkReply>;
 
-/** The stream on which workers get their jobs: always to whoever leads, until it is closed. */
+/** The stream on which workers claim jobs. It reconnects to the current leader until closed. */
 export class WorkStream {
   readonly #directory: ServerDirectory;
   readonly #finder: LeaderFinder;
   readonly #listener: WorkListener;
-  /** Whom to ask next, once. */
+  /** Leader hint for the next connection attempt only. */
   #successor: string | undefined;
   #call: Call | undefined;
   #isOpen = false;
   #isClosed = false;
   #timer: NodeJS.Timeout | undefined;
 
-  /** `leader` is the one that others here know, if they do. */
+  /** `leader` is tried first, if it is known. */
   constructor(
     {
       directory,
@@ -50,7 +50,7 @@ export class WorkStream {
     this.#connect().catch(() => this.#retry());
   }
 
-  /** What is said while nobody listens is lost. */
+  /** Sends a message, or drops it if no leader is connected. */
   send(word: WorkWord): void {
     if (this.#isOpen) this.#call?.write({ ...this.#directory.cluster, ...word });
   }
@@ -77,7 +77,7 @@ export class WorkStream {
     });
     call.on('error', lost);
     call.on('end', lost);
-    // A greeting, which a leader answers: it says which cluster is meant.
+    // The handshake identifies the cluster. The leader's reply opens the stream.
     call.write({ ...this.#directory.cluster });
     this.#guard();
   }

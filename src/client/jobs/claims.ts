@@ -13,10 +13,10 @@ import { understood } from '../connection/decode-reply.ts';
 import { closedError } from '../connection/no-leader-error.ts';
 import type { WorkStream } from '../connection/work-stream.ts';
 
-/** What a worker has got; nothing, when there was nothing for it in time. */
+/** The jobs granted to a claim request; empty if none became available in time. */
 export type Claim = readonly ClaimedJob[];
 
-/** So long a leader may take to say what somebody has got who waits no longer. */
+/** Time that the leader has to report the result of a cancelled claim request. */
 const settlingMs = 3000;
 const releaseTimeoutMs = 10_000;
 const retryMs = 100;
@@ -31,18 +31,18 @@ type Want = {
   readonly resolve: (claim: Claim | Promise<Claim>) => void;
   readonly reject: (error: ClusterError) => void;
   isSettling: boolean;
-  /** Its answer may have been lost with an earlier stream. */
+  /** The request was resent after a reconnect, so an earlier response may have been lost. */
   isRepeated: boolean;
   timer: NodeJS.Timeout;
 };
 
-/** All workers that get their jobs through one client: one stream to the leader for all of them. */
+/** Multiplexes the claim requests of a client's workers over one stream to the leader. */
 export class JobClaims {
   readonly #client: ClusterClient;
   readonly #wants = new Map<string, Want>();
-  /** Nobody waits for them any more; if they have got something, it goes back. */
+  /** Requests whose callers have stopped waiting. Jobs granted to them are released. */
   readonly #abandoned = new Map<string, TakerWanting>();
-  /** Says `answered` whenever the leader has. */
+  /** Emits `answered` after each response from the leader. */
   readonly #events = new EventEmitter();
   #stream: WorkStream | undefined;
   #wasOpen = false;
@@ -53,15 +53,15 @@ export class JobClaims {
     this.#client = client;
   }
 
-  /** Requests that wait here. */
+  /** Number of pending claim requests. */
   get waitingCount(): number {
     return this.#wants.size;
   }
 
   /**
-   * Waits until there is something to do, or the time is over, or nobody wants it any more
-   * (`signal`). Whoever cannot pass the jobs on to their worker calls `giveBack`. Rejects with a
-   * ClusterError when nobody can tell what it has got.
+   * Waits until jobs are available, `waitMs` passes or `signal` aborts. A caller that cannot
+   * deliver the jobs to its worker must call `release`. Rejects with a ClusterError if no leader
+   * reports the result.
    */
   claim(
     wanted: Omit<TakerWanting, 'id'>,
@@ -86,21 +86,21 @@ export class JobClaims {
         replied: (id, jobs) => this.#replied(id, jobs),
       });
       this.#want(taker);
-      // Whoever has gone already does not say it again.
+      // A signal that is already aborted fires no event.
       if (signal.aborted) giveUp();
     });
     return claimed.finally(() => signal.removeEventListener('abort', giveUp));
   }
 
-  /** The worker never got them: the next one does, at once. */
+  /** Requeues jobs that never reached their worker. */
   giveBack(claim: Claim): void {
-    // When that fails, their leases see to it.
+    // If the release fails, the jobs are recovered when their leases expire.
     this.#track(this.#say({ type: 'release' }, claim, releaseTimeoutMs)).catch(() => undefined);
   }
 
   /**
-   * Like `close`, but first gives back the jobs that are on their way here, for at most so long.
-   * They would wait for the end of their leases, and lose an attempt without having run.
+   * Like `close`, but first spends up to `timeoutMs` releasing jobs that are in flight to this
+   * client. Otherwise their leases would expire and each would lose an attempt without running.
    */
   async drain(timeoutMs: number): Promise<void> {
     this.dismissAll();
@@ -116,7 +116,7 @@ export class JobClaims {
     this.dismissAll();
   }
 
-  /** All who wait, or come later, are rejected at once. */
+  /** Rejects all pending and future claim requests. */
   dismissAll(): void {
     this.#isClosing = true;
     for (const want of this.#wants.values()) {
@@ -154,7 +154,7 @@ export class JobClaims {
   #abandon({ taker, timer, reject }: Want, error: ClusterError): void {
     clearTimeout(timer);
     this.#wants.delete(taker.id);
-    // Of more than these, the leases of the jobs see to it that they are done.
+    // Beyond this limit, lease expiry recovers the jobs instead.
     if (this.#abandoned.size < abandonedMax) this.#abandoned.set(taker.id, taker);
     reject(error);
   }
@@ -177,8 +177,9 @@ export class JobClaims {
   }
 
   /**
-   * A worker counts a lease from the arrival of its job. Of one that was handed out before a cut of
-   * 25 s it would trust in 30 s, and have 5. Resolves with the jobs that it still holds.
+   * Renews the leases of jobs that may have been delivered late, and returns those still held. A
+   * worker measures a lease from the job's arrival, so after a 25 s partition it would rely on a 30
+   * s lease that has only 5 s left.
    */
   async #renew(claim: Claim): Promise<Claim> {
     try {
@@ -191,7 +192,7 @@ export class JobClaims {
     }
   }
 
-  /** Says the same of all jobs; resolves with those of which it was accepted. */
+  /** Applies the same action to all jobs and returns those for which it was accepted. */
   async #say(word: Word, claim: Claim, timeoutMs: number): Promise<Claim> {
     if (claim.length === 0) return claim;
     const deadlineMs = performance.now() + timeoutMs;
@@ -203,7 +204,7 @@ export class JobClaims {
       const outcomes = answer?.op === 'jobs.settle' ? answer.outcomes : [];
       return claim.filter((_, place) => outcomes[place]?.type === 'accepted');
     } catch (error) {
-      // Just after a cut the client may be full of the writes that have waited for its end.
+      // Right after a partition, queued writes may still fill the client's buffer.
       const isFull = error instanceof ClusterError && error.code === 'overloaded';
       if (!isFull || performance.now() + retryMs >= deadlineMs) throw error;
       await wait(retryMs);
@@ -211,7 +212,7 @@ export class JobClaims {
     }
   }
 
-  /** `drain` waits for it. */
+  /** Counts the request as in flight, so that `drain` waits for it. */
   #track(saying: Promise<Claim>): Promise<Claim> {
     this.#unansweredCount += 1;
     return saying.finally(() => {
@@ -222,6 +223,6 @@ export class JobClaims {
 }
 
 const noAnswerError = (): ClusterError =>
-  new ClusterError('noLeader', 'no leader has said in time whether there are jobs');
+  new ClusterError('noLeader', 'no leader responded to the claim request in time');
 
 const none = new Uint8Array(0);

@@ -4,26 +4,26 @@ import type { ClusterClient } from '../cluster-client.ts';
 import { Turns } from '../connection/semaphore.ts';
 import type { ClusterWatch } from '../watch/cluster-watch.ts';
 
-/** A job with all that can be read of it. */
+/** A job with all its details, as `jobs.get` returns it. */
 export type FoundJob = NonNullable<QueryAnswer<'jobs.get'>['found']>;
-/** Looks again at the job. */
+/** `wake` makes the waiter read its job again. */
 type Waiter = { look: () => void };
 
 const byLease = { consistency: 'lease' } as const;
 const askTimeoutMs = 5000;
-/** Thousands may wait, and what they wait for may come to rest in one moment. */
+/** Limits concurrent reads, because thousands of awaited jobs can finish at the same time. */
 const looksMax = 50;
-/** A watch that cannot go on begins anew then; not at once, for it may happen again. */
+/** Delay before reopening a failed watch, to avoid a tight retry loop. */
 const anewMs = 300;
 
-/** All who wait here for jobs to come to rest: one watch of the cluster for all of them. */
+/** Waits for jobs to reach a terminal state. All waiters share one watch. */
 export class RestingJobs {
   readonly #client: ClusterClient;
-  /** By the names of the jobs. */
+  /** Keyed by job ID. */
   readonly #waiters = new Map<string, Set<Waiter>>();
   readonly #turns = new Turns(looksMax);
   #watch: ClusterWatch<'jobs'> | undefined;
-  /** Resolves when whatever happens from now on is told. */
+  /** Resolves once the watch covers all future changes. */
   #watching: Promise<void> | undefined;
 
   constructor(client: ClusterClient) {
@@ -31,8 +31,8 @@ export class RestingJobs {
   }
 
   /**
-   * Resolves with the job when it is at rest; without one when it is gone, and with undefined when
-   * nobody wants to know any more (`over`). Rejects with a ClusterError.
+   * Resolves with `{ job }` when the job reaches a terminal state, with `{ job: undefined }` if it
+   * does not exist, and with undefined if `signal` aborts. Rejects with a ClusterError.
    */
   async wait(
     id: string,
@@ -77,7 +77,7 @@ export class RestingJobs {
         },
         onEnd: () => setTimeout(() => this.#beginAnew(), anewMs),
       });
-      // They may all have gone meanwhile.
+      // All waiters may have left during the query.
       if (this.#waiters.size === 0) this.#close();
     } catch (error) {
       this.#watching = undefined;
@@ -85,7 +85,7 @@ export class RestingJobs {
     }
   }
 
-  /** Of what has happened meanwhile nobody was told. */
+  /** Changes may have been missed while the watch was down, so every waiter reads its job again. */
   #beginAnew(): void {
     this.#close();
     for (const id of [...this.#waiters.keys()]) this.#tell(id);
@@ -115,7 +115,7 @@ export class RestingJobs {
     const waiters = this.#waiters.get(id);
     waiters?.delete(waiter);
     if (waiters?.size === 0) this.#waiters.delete(id);
-    // One that is still being opened looks for itself.
+    // If the watch is still opening, `#open` makes this check when it finishes.
     if (this.#waiters.size === 0 && this.#watch !== undefined) this.#close();
   }
 }

@@ -8,20 +8,20 @@ import { only } from '../../machines/runtime/transaction.ts';
 import type { ClusterClient } from '../cluster-client.ts';
 import type { ClusterWatch } from '../watch/cluster-watch.ts';
 
-/** A place in the line before a lock, as `keys.acquire` has given it. */
+/** An entry in a lock's wait queue, as returned by `keys.acquire`. */
 export type PlaceInLine = {
   readonly lock: string;
   readonly holder: string;
   readonly ticket: number;
   readonly lease: number;
   readonly ttlMs: number;
-  /** The lease was made for this place: nobody else keeps it alive. */
+  /** The lease was created for this ticket, so the waiter has to renew it. */
   readonly isPrivate: boolean;
-  /** The revision at which it was given. */
+  /** The revision at which the ticket was issued. */
   readonly revision: number;
 };
 
-/** The lock is ours. */
+/** An acquired lock. */
 export type HeldLock = {
   readonly type: 'held';
   readonly token: number;
@@ -30,8 +30,8 @@ export type HeldLock = {
 };
 
 /**
- * How waiting has ended: `late` when the time is over, or nobody wants it any more; `lost` when the
- * place was gone before: its lease is over, or another request of the holder has given it up.
+ * The result of waiting for a lock. `late`: the wait timed out or was aborted. `lost`: the ticket
+ * is gone, because its lease expired or another request of the same holder withdrew it.
  */
 export type EndOfWaiting = HeldLock | { readonly type: 'late' } | { readonly type: 'lost' };
 
@@ -44,10 +44,10 @@ type Waiter = {
 const askTimeoutMs = 5000;
 const tickMaxMs = 10_000;
 const tickMinMs = 100;
-/** A watch that cannot go on begins anew then; not at once, for it may happen again. */
+/** Delay before reopening a failed watch, to avoid a tight retry loop. */
 const anewMs = 300;
 
-/** All who wait for locks through one client: one watch of the cluster for all of them. */
+/** Waits for locks to be granted. All waiters of a client share one watch. */
 export class LockLine {
   readonly #client: ClusterClient;
   readonly #waiters = new Set<Waiter>();
@@ -57,14 +57,13 @@ export class LockLine {
     this.#client = client;
   }
 
-  /** Those who wait here. */
   get waiterCount(): number {
     return this.#waiters.size;
   }
 
   /**
-   * Waits until the lock is given to this place, which is given up when it is not. Whoever has gone
-   * meanwhile (`signal`) does not keep the lock either. Rejects with a ClusterError.
+   * Waits until the lock is granted to the ticket, and leaves the wait queue if it is not. A lock
+   * that is granted after `signal` aborted is released. Rejects with a ClusterError.
    */
   async wait(
     place: PlaceInLine,
@@ -76,7 +75,7 @@ export class LockLine {
     let problem: unknown;
     let ended: EndOfWaiting = { type: 'late' };
     try {
-      // It may have been given before anybody watched.
+      // The lock may have been granted before the watch started.
       ended =
         (await this.#holding(place).catch(() => undefined)) ??
         (await Promise.race([turn.granted, this.#lost(place, AbortSignal.any(signals))]));
@@ -101,7 +100,7 @@ export class LockLine {
       waiter = { place, granted: resolve, failed: reject };
       this.#waiters.add(waiter);
     });
-    // Who has heard of it otherwise waits no longer.
+    // Avoids an unhandled rejection if the caller never awaits this promise.
     granted.catch(() => undefined);
     this.#watch ??= this.#open(place.revision);
     return { granted, end: () => this.#leave(waiter) };
@@ -124,7 +123,7 @@ export class LockLine {
     });
   }
 
-  /** What was given meanwhile is no longer told: each looks whether it was given to it. */
+  /** Reopens the watch after compaction. Grants may have been missed, so each waiter checks. */
   async #beginAnew(): Promise<void> {
     await wait(anewMs);
     while (this.#waiters.size > 0) {
@@ -174,13 +173,13 @@ export class LockLine {
     this.#watch = undefined;
   }
 
-  /** Resolves when the time is over, or the place is: it goes with its lease. */
+  /** Polls the ticket's lease until it expires (`lost`) or `signal` aborts (`late`). */
   async #lost(place: PlaceInLine, signal: AbortSignal): Promise<EndOfWaiting> {
     const tickMs = Math.min(tickMaxMs, Math.max(tickMinMs, place.ttlMs / 3));
     while (!signal.aborted) {
       await wait(tickMs, undefined, { signal }).catch(() => undefined);
       if (signal.aborted) break;
-      // A cluster that cannot answer now lets no lease end either.
+      // Assume that the lease is alive: an unavailable cluster does not expire leases.
       if (!(await this.#isAlive(place).catch(() => true))) return { type: 'lost' };
     }
     return { type: 'late' };
@@ -197,7 +196,7 @@ export class LockLine {
     return answer.leases.some(one => one.lease === lease && one.ttlMs > 0);
   }
 
-  /** Whether the lock is ours, as a linearizable read tells. */
+  /** Checks with a linearizable read whether the ticket's holder has the lock. */
   async #holding({ lock, holder }: PlaceInLine): Promise<HeldLock | undefined> {
     const demand = { consistency: 'lease' } as const;
     const query = { lock, limit: 1 };
@@ -208,10 +207,10 @@ export class LockLine {
     return { type: 'held', token, lease, revision };
   }
 
-  /** Leaves the line, unless the lock was given to us at the last moment. */
+  /** Leaves the wait queue. Returns the lock if it was granted in the meantime. */
   async #giveUp(place: PlaceInLine): Promise<HeldLock | undefined> {
     const { lock, holder, ticket } = place;
-    // Whoever waits in another request under the same name has the same place.
+    // Concurrent requests of the same holder share one queue entry.
     const isShared = [...this.#waiters].some(
       ({ place: other }) => other.lock === lock && other.holder === holder,
     );
@@ -221,7 +220,7 @@ export class LockLine {
       return await this.#holding(place);
     } catch (error) {
       if (!(error instanceof ClusterError)) throw error;
-      const text = `the line could not be left (${error.message}); the lock may yet be given`;
+      const text = `cannot leave the wait queue (${error.message}); the lock may still be granted`;
       throw new ClusterError('outcomeUnknown', text);
     }
   }

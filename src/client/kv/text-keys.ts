@@ -12,7 +12,7 @@ import { only } from '../../machines/runtime/transaction.ts';
 import { keyChecks } from '../arguments/key-arguments.ts';
 import type { ClusterClient } from '../cluster-client.ts';
 
-/** A key or a value that does not allow what was asked for; nothing was changed. */
+/** The operation is not valid for this key, value, lease or revision. Nothing was changed. */
 export class UnfitKey extends Error {
   override readonly name = 'UnfitKey';
 }
@@ -22,14 +22,19 @@ const pageLimit = 10_000;
 
 /** Selects keys by `prefix`, or from `start` up to `end`. `{ start: '', end: '' }` is all keys. */
 export type KeyRangeChoice = {
+  /** Selects the keys with this prefix. Cannot be combined with `start` or `end`. */
   readonly prefix?: string | undefined;
+  /** Inclusive lower bound. Defaults to the first key. */
   readonly start?: string | undefined;
-  /** Not included; empty or left out: no end. */
+  /** Exclusive upper bound. If it is empty or omitted, the range has no upper bound. */
   readonly end?: string | undefined;
 };
 export type TextItem = { readonly key: string; readonly value: string | undefined };
 
-/** Keys and values as texts. All reads are linearizable; all writes are atomic and durable. */
+/**
+ * Key-value API for UTF-8 strings. Reads are linearizable; writes are atomic and durable. The
+ * required option `timeoutMs` limits each request, including retries, in milliseconds.
+ */
 export class TextKeys {
   readonly #client: ClusterClient;
   readonly #timeoutMs: number;
@@ -40,7 +45,7 @@ export class TextKeys {
     this.#timeoutMs = options.timeoutMs;
   }
 
-  /** The value, now or at a revision that is still kept; undefined when there is none. */
+  /** Returns the value at `revision` (default: current), or undefined if the key does not exist. */
   async get(
     key: string,
     options: { readonly revision?: number | undefined } = {},
@@ -52,16 +57,16 @@ export class TextKeys {
     return textOf(page.items[0]?.value);
   }
 
-  /**
-   * Puts a value under a key: for ever, for so many milliseconds, or as long as a lease lives.
-   * With `prev` tells the value that was there.
-   */
+  /** Stores a value. Returns the previous value if `prev` is set. */
   async set(
     key: string,
     value: string,
     options: {
+      /** Milliseconds after which the key expires. By default it never expires. */
       readonly ttlMs?: number | undefined;
+      /** ID of a lease to attach the key to; the key is deleted when it ends. Default: none. */
       readonly lease?: number | undefined;
+      /** Whether to return the previous value. Defaults to false. */
       readonly prev?: boolean;
     } = {},
   ): Promise<string | undefined> {
@@ -73,7 +78,7 @@ export class TextKeys {
     return answer?.op === 'keys.put' ? textOf(answer.previous?.value) : undefined;
   }
 
-  /** Whether there was something to delete. */
+  /** Deletes a key and returns whether it existed. */
   async delete(key: string): Promise<boolean> {
     keyChecks.delete(key);
     const start = parseStoredKey(key);
@@ -96,28 +101,28 @@ export class TextKeys {
     return answer?.op === 'keys.delete' ? answer.deleted : 0;
   }
 
-  /** Forgets what only revisions before this one show; tells the oldest that is left. */
+  /** Discards the history before `revision` and returns the oldest remaining revision. */
   async compact(revision: number): Promise<number> {
     keyChecks.compact(revision);
     const answer = await this.#change({ op: 'keys.compact', revision });
     return answer?.op === 'keys.compact' ? answer.oldest : 0;
   }
 
-  /** Adds to a whole number (0 where there is none), and tells the sum in decimal digits. */
+  /** Atomically increments an integer value (0 if missing). Returns the sum as a decimal string. */
   async add(key: string, by: number): Promise<string> {
     keyChecks.add(key, by);
     const answer = await this.#change({ op: 'keys.add', key: keyOf(key), by });
     return answer?.op === 'keys.add' ? (answer.item.value ?? '') : '';
   }
 
-  /** All keys with the prefix, in the order of their bytes. */
+  /** Lists all keys with the prefix, in byte order. */
   async list(prefix: string): Promise<string[]> {
     keyChecks.list(prefix);
     const { items } = await this.read({ prefix, withValues: false });
     return items.map(({ key }) => key);
   }
 
-  /** Keys of a range, all as they are at one moment, and how many there are in it. */
+  /** Reads up to `limit` keys (default: all) at one revision. `count` covers the whole range. */
   async read(
     options: KeyRangeChoice & { readonly limit?: number | undefined } & Partial<
         Omit<KeyRangeQuery, 'start' | 'end' | 'limit'>
@@ -125,7 +130,7 @@ export class TextKeys {
   ): Promise<{
     readonly items: readonly TextItem[];
     readonly count: number;
-    /** Only keys in ascending order of the keys go on beyond one page. */
+    /** More keys match. Only reads in ascending key order continue past the first page. */
     readonly isMore: boolean;
   }> {
     keyChecks.read(options);
@@ -157,7 +162,7 @@ export class TextKeys {
   async #change(operation: Operation): Promise<Answer | undefined> {
     const { result } = await this.#client.transact(only(operation), { timeoutMs: this.#timeoutMs });
     if (result.type === 'done') return result.answers[0];
-    throw new UnfitKey(problems[result.reason] ?? `it could not be done: ${result.reason}`);
+    throw new UnfitKey(problems[result.reason] ?? `the operation was aborted: ${result.reason}`);
   }
 }
 
@@ -171,14 +176,14 @@ function boundsOf({ prefix, start = '', end = '' }: KeyRangeChoice) {
 }
 
 const problems: Readonly<Record<string, string>> = {
-  notANumber: 'the value is not a whole number',
+  notANumber: 'the value is not an integer',
   outOfRange: 'the sum does not fit into 64 bits',
-  leaseNotFound: 'there is no such lease: it has ended',
-  leaseIsPrivate: 'the lease was made for a single key or lock, and takes nothing else',
+  leaseNotFound: 'the lease does not exist or has expired',
+  leaseIsPrivate: 'the lease belongs to a single key or lock and cannot be shared',
   rangeTooLarge: 'the range has more keys than can be deleted at once',
-  futureRevision: 'the revision is not there yet',
-  answerTooLarge: 'what was there is larger than 64 KiB',
-  reservedKey: 'keys that begin with a zero byte are not for people',
+  futureRevision: 'the revision is newer than the current revision',
+  answerTooLarge: 'the previous value is larger than 64 KiB',
+  reservedKey: 'keys that begin with a zero byte are reserved',
 };
 
 /** Reads and deletes also accept a key that an upgrade has lengthened. */
@@ -190,5 +195,5 @@ function parseStoredKey(text: string): ByteString {
 function keyOf(text: string): ByteString {
   const key = utf8BytesOf(text);
   if (key.length > 0 && key.length <= keyMaxBytes) return key;
-  throw new UnfitKey(`a key has 1 to ${keyMaxBytes} bytes, this one has ${key.length}`);
+  throw new UnfitKey(`a key must have 1 to ${keyMaxBytes} bytes, but has ${key.length}`);
 }

@@ -1,15 +1,15 @@
 import type { Read, ReadView } from './query.ts';
 
-/** Objects that were posted, from some number on, and how far there are any. */
+/** A page of consecutive journal entries, with the bounds of the journal. */
 export type JournalPage = {
   readonly entries: readonly {
     readonly seq: number;
     readonly term: number;
     readonly data: Uint8Array;
   }[];
-  /** Number of the last entry in this view. */
+  /** Sequence number of the newest entry in the journal. */
   readonly lastSeq: number;
-  /** Number of the oldest entry that is still kept. */
+  /** Sequence number of the oldest retained entry. */
   readonly firstKept: number;
 } & ReadView;
 
@@ -19,9 +19,9 @@ export const pageOf = ({ answer, view }: Read<'journal.entries'>): JournalPage =
 });
 
 /**
- * The first object that is missing on a page from number `from` on; undefined when it is whole. A
- * page may end early, but it leaves nothing out, and begins where it was asked to, or where the
- * objects that are kept begin. (They may have been dropped while the page was made.)
+ * Returns the first sequence number missing from a page, or undefined if there is no gap. A page
+ * may end early. It must start at `from`, or later only if retention dropped the skipped entries,
+ * which can also happen while the page is being read.
  */
 export function gapIn(
   { entries, firstKept, lastSeq }: Pick<JournalPage, 'entries' | 'firstKept' | 'lastSeq'>,

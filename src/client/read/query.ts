@@ -12,22 +12,26 @@ import type { ServerCalls } from '../connection/server-calls.ts';
 import type { ServerConnection } from '../connection/server-connection.ts';
 
 export type ReadDemand = {
+  /**
+   * Required. `lease` and `quorum` (ReadIndex) are linearizable; `lease` saves a round trip but
+   * assumes bounded clock drift. `bounded` allows `maxStalenessMs` of lag; `local` allows any lag.
+   */
   readonly consistency: ConsistencyName;
-  /** Only for `bounded`. */
+  /** For `bounded` reads: maximum age of the data in milliseconds. Defaults to 0. */
   readonly maxStalenessMs?: number | undefined;
-  /** The answer shows everything up to this entry of the log: what one has written oneself, say. */
+  /** Log index that the server must have applied, for read-your-writes. Defaults to 0. */
   readonly minIndex?: number | undefined;
-  /** Undefined: any that can answer. */
+  /** The server to read from. Defaults to the leader, or any server for `bounded` and `local`. */
   readonly server?: string | undefined;
 };
 
-/** Who has answered, and what the answer rests on. */
+/** The server that served a read, and how current its state was. */
 export type ReadView = {
   readonly server: string;
   readonly term: number;
   readonly leader: string | undefined;
   readonly appliedIndex: number;
-  /** The newest commit index that the server has heard of: how far it is behind. */
+  /** The highest commit index known to the server. Compare with `appliedIndex` to get its lag. */
   readonly knownCommitIndex: number;
   readonly consistency: ConsistencyName;
   readonly leaseRemainingMs: number | undefined;
@@ -40,8 +44,8 @@ export type Read<Name extends QueryName> = {
 };
 
 /**
- * One query. By lease or quorum: linearizable, from the leader; else from `server`, or from any
- * that can promise what was asked for. Rejects with a ClusterError.
+ * Runs a query on `server` if one is given. Otherwise `lease` and `quorum` reads go to the leader,
+ * and other reads go to any server that is current enough. Rejects with a ClusterError.
  */
 export async function ask<Name extends QueryName>(
   calls: ServerCalls,
@@ -68,10 +72,10 @@ export async function ask<Name extends QueryName>(
   return understood(() => readOf(name, reply));
 }
 
-/** Every word of a server is checked: it may be of another version. */
+/** Decodes and validates a reply, which may come from a server of another version. */
 function readOf<Name extends QueryName>(name: Name, { answer }: QueryReply): Read<Name> {
   const { view } = answer ?? {};
-  if (!answer || !view) throw new MalformedMessage('neither an answer nor a refusal');
+  if (!answer || !view) throw new MalformedMessage('the reply has no result and no refusal');
   const consistency = readConsistency(answer.consistency);
   if (consistency === undefined) {
     throw new MalformedMessage(`consistency is ${answer.consistency}, which is unknown`);

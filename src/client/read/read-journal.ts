@@ -5,13 +5,13 @@ import { ask } from './query.ts';
 
 export type ObjectRange = { readonly from: number; readonly limit: number };
 
-/** Behind everything: the page is empty, and says how far there are objects. */
+/** A range past the end of the journal, used to read only its bounds. */
 const beyondAll = { from: Number.MAX_SAFE_INTEGER, limit: 1 };
 
 /**
- * A linearizable page, whole. The leader says what there is. What it cannot read, because a file of
- * its is damaged or missing, comes from another server: an object never changes. Rejects rather
- * than to leave one out.
+ * Reads a linearizable page of journal entries. If the leader has a corrupt or missing file, it
+ * supplies only the bounds and another server supplies the entries, which is safe because entries
+ * are immutable. Rejects rather than returning a page with a gap.
  */
 export async function readObjects(
   calls: ServerCalls,
@@ -42,7 +42,7 @@ export async function readObjects(
   throw new ClusterError('unreadable', problems.join('; '));
 }
 
-/** The page as one server sees it, whole; it may be behind. */
+/** Reads a page without gaps from one server, whose data may be stale. */
 export async function readObjectsAt(
   calls: ServerCalls,
   server: string,
@@ -64,7 +64,7 @@ const askLeader = async (
 function wholePage(page: JournalPage, from: number): JournalPage {
   const gap = gapIn(page, from);
   if (gap === undefined) return page;
-  throw new ClusterError('unreadable', `${page.server} leaves out object ${gap}`);
+  throw new ClusterError('unreadable', `${page.server} is missing journal entry ${gap}`);
 }
 
 function noteUnreadable(error: unknown, problems: string[]): void {

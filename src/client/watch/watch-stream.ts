@@ -10,14 +10,15 @@ import { refusalError } from '../connection/server-calls.ts';
 import type { ServerDirectory } from '../connection/server-directory.ts';
 
 export type WatchSpec<Name extends WatchName> = {
+  /** The state machine to watch: `keys`, `jobs` or `services`. */
   readonly machine: Name;
-  /** What is to be told. */
+  /** Selects the changes to deliver. */
   readonly filter: WatchFilter<Name>;
-  /** Changes behind this place: of keys, a revision. */
+  /** The watch delivers the changes after this revision. Required. */
   readonly after: number;
-  /** Changes of one or more whole places, and up to where everything has been told. */
+  /** Receives the changes of complete revisions. All changes up to `through` are now delivered. */
   readonly onChanges: (changes: readonly WatchChange<Name>[], through: number) => void;
-  /** It cannot go on, at any server. */
+  /** Called when the watch fails permanently, for example because its revision was compacted. */
   readonly onEnd: (error: ClusterError) => void;
 };
 
@@ -40,12 +41,12 @@ const finalRefusals: ReadonlySet<Refused['reason']> = new Set([
   'REFUSAL_TOO_LARGE',
 ]);
 const retryMs = 100;
-/** A server that tells nothing for so long may be cut off; another one is asked. */
+/** A server that sends nothing for this long may be partitioned, so the watch fails over. */
 const silenceMs = 5000;
 
 /**
- * A watch over the whole cluster: when its server dies or falls silent, it goes on at the next one,
- * behind the last place that was told. So nothing is missed and nothing is told twice.
+ * A watch stream with failover. If its server fails or goes silent, it resumes on the next server
+ * after the last delivered revision, so no change is missed or duplicated.
  */
 export class GrpcWatchStream<Name extends WatchName> {
   readonly #options: StreamOptions<Name>;
@@ -55,7 +56,7 @@ export class GrpcWatchStream<Name extends WatchName> {
   #timer: NodeJS.Timeout | undefined;
   #isClosed = false;
   #isPaused = false;
-  /** Servers in a row that belong to another cluster. */
+  /** Number of consecutive servers that turned out to belong to another cluster. */
   #foreignCount = 0;
 
   constructor(options: StreamOptions<Name>) {
@@ -73,7 +74,7 @@ export class GrpcWatchStream<Name extends WatchName> {
     this.#stream = undefined;
   }
 
-  /** Nothing is told until it is resumed; the server waits, and loses nothing. */
+  /** Stops delivery until `resume`. Backpressure makes the server hold further changes. */
   pause(): void {
     this.#isPaused = true;
     clearTimeout(this.#timer);
@@ -130,7 +131,7 @@ export class GrpcWatchStream<Name extends WatchName> {
     this.#options.onChanges(told.changes, this.#through);
   }
 
-  /** Undefined when the server speaks otherwise than we do: then the watch is over. */
+  /** Decodes a reply. If it is malformed, ends the watch and returns undefined. */
   #understand(changes: readonly Uint8Array[], through: number) {
     const { machine } = this.#options;
     try {
@@ -146,7 +147,7 @@ export class GrpcWatchStream<Name extends WatchName> {
     }
   }
 
-  /** One address may be wrong, and belong to another cluster; not all of them. */
+  /** Whether a refusal ends the watch. "Wrong cluster" does so only if all servers report it. */
   #isFinal({ reason }: Refused): boolean {
     if (reason === 'REFUSAL_WRONG_CLUSTER') this.#foreignCount += 1;
     const { connections } = this.#options.directory;
@@ -155,7 +156,7 @@ export class GrpcWatchStream<Name extends WatchName> {
 
   #guard(): void {
     clearTimeout(this.#timer);
-    // Who does not want to hear cannot tell whether the server is silent.
+    // A paused stream receives nothing, so silence does not indicate a failure.
     if (this.#isClosed || this.#isPaused) return;
     this.#timer = setTimeout(() => this.#moveOn(), silenceMs);
   }

@@ -1,12 +1,12 @@
 import { endOfFit } from '../../common/collections/take-by-size.ts';
 import { itemsMax } from '../../machines/runtime/command.ts';
 
-/** An entry is full beyond this; a larger request is an entry of its own. */
+/** Size limit for batching requests into a log entry. A larger request gets its own entry. */
 const entryMaxBytes = 128 * 1024;
 
 type Sized = { readonly request: Uint8Array };
 
-/** How many of those that wait go together, in order: at least one. */
+/** Returns how many requests from the front of the queue fit into one batch; at least one. */
 export function countThatFit(
   waiting: readonly Sized[],
   {
@@ -18,7 +18,7 @@ export function countThatFit(
   return Math.min(end, Math.max(1, countMax));
 }
 
-/** The requests of a message by the entries of the log that they share. */
+/** Groups the requests of one message into log entries. */
 export function entriesOf<Request extends Sized>(batch: readonly Request[]): Request[][] {
   const entries: Request[][] = [];
   for (let rest = batch; rest.length > 0; ) {

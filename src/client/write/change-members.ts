@@ -2,8 +2,8 @@ import type { MemberChange } from '../../common/types.ts';
 import type { ServerCalls } from '../connection/server-calls.ts';
 
 /**
- * Tells the leader what shall be different about the members, and resolves once a majority knows.
- * Asked again it changes nothing more, so a lost answer does no harm. Rejects with a ClusterError.
+ * Sends membership changes to the leader and resolves once a majority has them. The request is
+ * idempotent, so it is safe to retry after a lost response. Rejects with a ClusterError.
  */
 export async function changeMembers(
   calls: ServerCalls,

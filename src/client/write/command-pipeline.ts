@@ -27,7 +27,7 @@ import { LeaderStreams } from './leader-streams.ts';
 import { lateError, type Obstacle, rejectionError, unknownOutcome } from './pending-command.ts';
 import { StallGuard } from './stall-detector.ts';
 
-/** What the log has made of a request, in which entry, and the leader that said so. */
+/** The result of an applied command, its log position, and the leader that acknowledged it. */
 export type CommandAnswer = {
   readonly result: Result;
   readonly term: number;
@@ -36,16 +36,16 @@ export type CommandAnswer = {
 };
 
 type Pending = {
-  /** In bytes. The session is the pipeline's affair. */
+  /** The encoded transaction. The pipeline adds the session when it sends it. */
   readonly request: Uint8Array;
   readonly resolve: (answer: CommandAnswer) => void;
   readonly reject: (error: ClusterError) => void;
   readonly timer: NodeJS.Timeout;
-  /** Its place in the session, given when it is sent first. */
+  /** Sequence number within the session, assigned on the first send. */
   sequence: number | undefined;
-  /** It was handed to a server that did not refuse it: it may have had its effect. */
+  /** The command was sent and not refused, so it may have committed. */
   mayHaveEffect: boolean;
-  /** The message in which it was sent last. */
+  /** The most recent attempt to send the command. */
   flight: Flight | undefined;
   obstacle: Obstacle;
 };
@@ -55,31 +55,33 @@ const attemptTimeoutMs = 1000;
 const pauseMs = 50;
 
 /**
- * The way of commands to the leader: one session, one stream. What arrives while a message is on
- * its way goes with the next one. When the leader changes, everything that was not acknowledged is
- * sent again under its old sequence number, and the log sees to it that it counts once.
+ * Sends commands to the leader over one session and one stream, batching those that arrive while a
+ * message is in flight. After a leader change, unacknowledged commands are resent with their
+ * original sequence numbers, which the state machine uses to apply each only once.
  */
 export class CommandPipeline {
   readonly #directory: ServerDirectory;
   readonly #finder: LeaderFinder;
-  /** Bytes of puts that wait here; more are turned away. */
+  /** Backpressure limit: commands beyond this many pending bytes are rejected. */
   readonly #pendingMaxBytes: number;
   readonly #guard: StallGuard;
   #door: Door | undefined;
   #session: number | undefined;
-  /** Where the session was opened: in another cluster, its number may be somebody else's. */
+  /**
+   * The cluster that issued the session. In another cluster, the ID may belong to another client.
+   */
   #sessionCluster = '';
   #lastSequence = 0;
-  /** To be sent, in order of their sequence. */
+  /** Commands waiting to be sent, in sequence order. */
   #waiting: Pending[] = [];
-  /** Sent on the present streams, not acknowledged yet. */
+  /** Commands sent on the current streams and not yet acknowledged. */
   readonly #outstanding = new UnderWay<Pending>();
   #pendingBytes = 0;
   #requestCount = 0;
   #commandCount = 0;
   #streams: LeaderStreams | undefined;
   #isConnecting = false;
-  /** Why the servers want nothing to do with us, in their words. */
+  /** The reason for which a server last refused the connection, for timeout errors. */
   #refusal: Refused | undefined;
   readonly #closed = new AbortController();
   #isPaused = false;
@@ -90,7 +92,7 @@ export class CommandPipeline {
     readonly directory: ServerDirectory;
     readonly finder: LeaderFinder;
     readonly pendingMaxBytes: number;
-    /** A leader that says nothing for this long while we wait is asked for anew. */
+    /** Time without progress on pending commands before the leader is looked up again. */
     readonly stallMs: number;
   }) {
     this.#directory = options.directory;
@@ -99,7 +101,7 @@ export class CommandPipeline {
     this.#guard = new StallGuard(options, successor => this.#lost(successor));
   }
 
-  /** The server on whose streams puts go now. */
+  /** The server that commands are currently sent to. */
   get leader(): string | undefined {
     return this.#streams?.server;
   }
@@ -113,8 +115,8 @@ export class CommandPipeline {
   }
 
   /**
-   * Connects before the first put comes. That puts a session into the log. Whoever leads is told
-   * where people reach us, if they do.
+   * Connects ahead of the first write, which appends a session entry to the log. If `gateway` is
+   * given, it is advertised to each leader.
    */
   start(door?: Door): void {
     this.#door = door;
@@ -126,7 +128,7 @@ export class CommandPipeline {
     if (this.#closed.signal.aborted) return Promise.reject(closedError());
     const request = encodeRequest(transaction);
     if (this.#pendingBytes + request.length > this.#pendingMaxBytes) {
-      const text = 'too much waits for its commit at this client server already';
+      const text = 'too many uncommitted writes are pending in this client or gateway';
       return Promise.reject(new ClusterError('overloaded', text));
     }
     this.#pendingBytes += request.length;
@@ -154,7 +156,7 @@ export class CommandPipeline {
     for (const pending of [...this.#outstanding.all(), ...this.#waiting]) this.#expire(pending);
   }
 
-  /** Whatever comes in this turn of the event loop goes together. */
+  /** Defers sending, so that the commands of one event-loop iteration form one batch. */
   #pumpSoon(): void {
     if (this.#isPumpPlanned) return;
     this.#isPumpPlanned = true;
@@ -208,13 +210,13 @@ export class CommandPipeline {
     return encodeTransact({ session: this.#session ?? 0, ackedBelow }, items);
   }
 
-  /** Below it, nobody here waits for an answer. */
+  /** Returns the lowest sequence number that still awaits a result. */
   #oldestSequence(own: number): number {
     const waiting = this.#waiting[0]?.sequence ?? own;
     return Math.min(own, waiting, this.#outstanding.oldestSequence());
   }
 
-  /** Older servers also say that they have taken a message. */
+  /** Handles refusals. Older servers also confirm accepted messages, which needs no action. */
   #replied({ requestId, accepted, refused }: PutReply): void {
     if (accepted !== undefined && accepted !== null) return;
     const puts = this.#outstanding.ofMessage(requestId);
@@ -222,7 +224,9 @@ export class CommandPipeline {
     this.#pump();
   }
 
-  /** The server has not taken them: on this way they have had no effect. */
+  /**
+   * Handles refused commands. This attempt had no effect, but an earlier one may have committed.
+   */
   #refused(puts: readonly Pending[], refused: Refused | null | undefined): void {
     for (const pending of puts) {
       pending.mayHaveEffect = pending.flight?.wasOpen === true;
@@ -239,7 +243,7 @@ export class CommandPipeline {
   #reject(puts: readonly Pending[], refused: Refused | null | undefined): void {
     const named = refused?.transactions ?? [];
     for (const pending of puts) {
-      // Those that stand in nobody's way are sent again.
+      // If the refusal names specific commands, the others are resent.
       if (named.length > 0 && !named.includes(pending.flight?.place ?? 0)) continue;
       this.#forget(pending);
       const error = rejectionError(refused, pending.flight?.place ?? 0);
@@ -278,9 +282,9 @@ export class CommandPipeline {
     }
   }
 
-  /** The cluster has forgotten our session: what had been sent in it may have worked or not. */
+  /** Once the session has expired, the outcome of commands sent in it cannot be determined. */
   #sessionExpired(pending: Pending): void {
-    pending.reject(unknownOutcome('the cluster no longer knows the session of this request'));
+    pending.reject(unknownOutcome('the client session has expired'));
     this.#session = undefined;
     this.#lost(this.#streams?.server);
   }
@@ -294,13 +298,13 @@ export class CommandPipeline {
   #forget(pending: Pending): void {
     clearTimeout(pending.timer);
     this.#pendingBytes -= pending.request.length;
-    // It stands in one place or the other; the queue is only searched when it must be there.
+    // A command is either in flight or queued, so the linear search can usually be skipped.
     if (this.#outstanding.delete(pending)) return;
     const place = this.#waiting.indexOf(pending);
     if (place >= 0) this.#waiting.splice(place, 1);
   }
 
-  /** What was sent and not acknowledged waits again, in its old order. */
+  /** Moves unacknowledged commands back to the queue, in sequence order. */
   #requeue(puts: readonly Pending[]): void {
     for (const pending of puts) this.#outstanding.delete(pending);
     this.#waiting = [...puts, ...this.#waiting].sort(
@@ -323,13 +327,14 @@ export class CommandPipeline {
   async #connect(successor?: string): Promise<void> {
     if (this.#isConnecting) return;
     this.#isConnecting = true;
-    // A hint is followed once: it may be out of date.
+    // Use the leader hint only once, because it may be stale.
     let hint = successor;
     while (this.#streams === undefined && !this.#closed.signal.aborted) {
       await this.#directory.identify();
       const connection = await this.#finder.find(hint);
       hint = undefined;
-      // The cluster may have been founded meanwhile: a session belongs to the one that is known.
+      // The cluster may have bootstrapped during the search, and the session must be tied to its
+      // ID.
       await this.#directory.identify();
       if (connection === undefined || this.#closed.signal.aborted) break;
       this.#note(await this.#tryServer(connection).catch(() => undefined));
@@ -340,7 +345,7 @@ export class CommandPipeline {
     else this.#pump();
   }
 
-  /** What a leader says of itself counts until somebody takes us; a stranger's word, once. */
+  /** Keeps a leader's refusal until a connection succeeds, and other refusals for one attempt. */
   #note(refusal: Refused | undefined): void {
     const isOfLeader = this.#refusal !== undefined && !isElsewhere(this.#refusal);
     if (this.#streams !== undefined) this.#refusal = undefined;
@@ -377,14 +382,17 @@ export class CommandPipeline {
     return undefined;
   }
 
-  /** Puts of an older session keep their open fate; the others begin anew in this one. */
+  /**
+   * Starts a new session. Commands that may have committed in the old one cannot be deduplicated,
+   * so they fail with an unknown outcome. The others get new sequence numbers.
+   */
   #beginSession(session: number): void {
     this.#session = session;
     this.#lastSequence = 0;
     for (const pending of [...this.#waiting]) {
       if (pending.mayHaveEffect) {
         this.#forget(pending);
-        pending.reject(unknownOutcome('the session of this request has ended'));
+        pending.reject(unknownOutcome('the client session has ended'));
       }
       pending.sequence = undefined;
     }

@@ -1,23 +1,23 @@
-/** Two groups under way keep the disks busy while the next one gathers. */
+/** Two batches in flight keep the disks busy while the next one fills. */
 const groupsUnderWayMax = 2;
-/** Where acknowledgements come from far, nothing is gained by a longer wait for them. */
+/** Longest delay of a batch. On high-latency links, waiting longer for an ack gains nothing. */
 const gatherMaxMs = 20;
 
 /**
- * When the next group of commands leaves: small messages that overtake each other cost more than a
- * moment's wait.
+ * Decides when to send the next batch of commands. A short delay costs less than many small
+ * messages.
  */
 export class GroupCommit {
   readonly #look: () => void;
   #sentAtMs = Number.NEGATIVE_INFINITY;
   #timer: NodeJS.Timeout | undefined;
 
-  /** `look` is called when a group that was held back may leave. */
+  /** `onDue` is called when a delayed batch may be sent. */
   constructor(look: () => void) {
     this.#look = look;
   }
 
-  /** May those who wait leave, while so many others are under way, in so many groups? */
+  /** Whether to send the queued commands now, given the commands and messages in flight. */
   isDue(
     waitingCount: number,
     { size, messageCount }: { readonly size: number; readonly messageCount: number },

@@ -1,20 +1,20 @@
 import { renewed } from '../../common/collections/copy-map.ts';
 
-/** The message in which a command was sent last. */
+/** One attempt to send a command. */
 export type Flight = {
   readonly requestId: number;
-  /** Of the command, in the message. */
+  /** Index of the command in its message. */
   readonly place: number;
-  /** It may have had its effect before. */
+  /** An earlier attempt may already have committed. */
   readonly wasOpen: boolean;
 };
 
 type Sent = { readonly sequence: number | undefined; readonly flight: Flight | undefined };
 
-/** Commands that were sent and are not acknowledged, with their messages. */
+/** Tracks commands that were sent but not yet acknowledged. */
 export class UnderWay<Command extends Sent> {
   #bySequence = new Map<number, Command>();
-  /** How many commands of each are still here. */
+  /** Number of unacknowledged commands per request ID. */
   readonly #messages = new Map<number, number>();
 
   get size(): number {
@@ -43,7 +43,7 @@ export class UnderWay<Command extends Sent> {
     this.#count(flight, 1);
   }
 
-  /** False when it is not here. */
+  /** Returns false if the command was not in flight. */
   delete({ sequence = 0, flight }: Command): boolean {
     if (!this.#bySequence.delete(sequence)) return false;
     this.#count(flight, -1);
@@ -51,7 +51,7 @@ export class UnderWay<Command extends Sent> {
     return true;
   }
 
-  /** What was refused, and sent again, stands behind what was sent after it. */
+  /** Scans all commands, because retries make the insertion order differ from sequence order. */
   oldestSequence(): number {
     let oldest = Number.POSITIVE_INFINITY;
     for (const sequence of this.#bySequence.keys()) oldest = Math.min(oldest, sequence);

@@ -10,20 +10,20 @@ import type { ServerConnection } from '../connection/server-connection.ts';
 
 export type LeaderListener = {
   replied(reply: PutReply): void;
-  /** May tell of nothing but that the leader is there. */
+  /** Called with acknowledgements. An empty reply is a keep-alive. */
   acked(reply: AckReply): void;
-  /** A part of what was written has left. */
+  /** Called when a chunk of the current write has been flushed. */
   progressed(): void;
-  /** The server leads no more, or cannot be reached. Told once. */
+  /** Called once, when the server loses leadership or becomes unreachable. */
   lost(leaderHint: string | undefined): void;
 };
 
 type OpeningOptions = {
   readonly session: number;
-  /** Where people reach us. */
+  /** The gateway address to advertise to the leader. */
   readonly door: Door | undefined;
   readonly timeoutMs: number;
-  /** Nobody wants them any more. */
+  /** Aborts when the client is closed. */
   readonly closed: AbortSignal;
 };
 
@@ -79,12 +79,12 @@ export class LeaderStreams {
     }
   }
 
-  /** A part of what was written has not left yet. */
+  /** Whether messages of the last `write` are still unsent. */
   get isWriting(): boolean {
     return this.#unsent !== undefined;
   }
 
-  /** Sends the messages, each when the one before is on its way. */
+  /** Sends the messages in order, respecting the stream's backpressure. */
   write(messages: Iterator<PutEntriesRequest>): void {
     this.#unsent = messages;
     this.#pump();
@@ -120,7 +120,7 @@ export class LeaderStreams {
   }
 }
 
-/** The first message is empty when the server leads and has subscribed us. */
+/** Waits for the first reply: empty if the leader accepted the subscription, or else a refusal. */
 function firstWord(
   acks: ClientReadableStream<AckReply>,
   timeoutMs: number,
@@ -135,7 +135,7 @@ function firstWord(
     const giveUp = (): void => {
       settle();
       acks.cancel();
-      reject(new Error('no answer'));
+      reject(new Error('no response on the acknowledgement stream'));
     };
     const timer = setTimeout(giveUp, timeoutMs);
     closed.addEventListener('abort', giveUp);

@@ -3,12 +3,12 @@ import type { Refused__Output as Refused } from '../../transport/generated/gossi
 import type { LeaderFinder } from '../connection/leader-finder.ts';
 import { refusalError } from '../connection/server-calls.ts';
 
-/** Why a command has not been taken, as far as we know. */
+/** The last known reason why a command has not been accepted. */
 export type Obstacle = 'noLeader' | 'overloaded';
 
-/** It may be in the log, or be yet. */
+/** The error for a command that may have committed, or still can. */
 export const unknownOutcome = (text: string): ClusterError =>
-  new ClusterError('outcomeUnknown', `${text}; it may yet be`);
+  new ClusterError('outcomeUnknown', `${text}; the write may still take effect`);
 
 /** The error for the transaction at `index` of a message that the leader refused. */
 export function rejectionError(refused: Refused | null | undefined, index: number): ClusterError {
@@ -19,8 +19,8 @@ export function rejectionError(refused: Refused | null | undefined, index: numbe
 }
 
 /**
- * What is said of a command whose time has run out. `refusal` is why servers keep us out; `leader`
- * takes commands, and has not come to this one.
+ * Returns the error for a command that timed out. `refusal` is the reason why connecting failed. If
+ * `leader` is set, the client was connected, so an unsent command means overload.
  */
 export function lateError(
   { mayHaveEffect, obstacle }: { readonly mayHaveEffect: boolean; readonly obstacle: Obstacle },
@@ -35,10 +35,10 @@ export function lateError(
   },
 ): ClusterError {
   if (mayHaveEffect) {
-    return unknownOutcome('the cluster has not said in time whether the request is committed');
+    return unknownOutcome('the cluster did not confirm the commit in time');
   }
   if (obstacle === 'overloaded' || leader !== undefined) {
-    return new ClusterError('overloaded', 'too much waits for its commit at the leader');
+    return new ClusterError('overloaded', 'too many uncommitted writes are pending at the leader');
   }
   return refusal === undefined ? finder.absence : refusalError(refusal);
 }

@@ -1,10 +1,10 @@
 import type { LeaderFinder } from '../connection/leader-finder.ts';
 
 /**
- * Notices a leader that says nothing (paused, cut off, without power) while commands wait for it.
- * When nothing moves in either direction, it is given up. That messages still leave proves little:
- * the line may be slow, or they may only fill the buffers before a dead machine. Then the servers
- * are asked, and it is left only for a successor.
+ * Detects a leader that stops responding (paused, partitioned or powered off) while commands are
+ * pending. If no data moves in either direction, the connection is dropped. Outgoing progress alone
+ * is ambiguous: the link may be slow, or buffers may be filling in front of a dead machine. In that
+ * case the connection is dropped only if leader discovery finds a different leader.
  */
 export class StallGuard {
   readonly #finder: LeaderFinder;
@@ -22,13 +22,13 @@ export class StallGuard {
     this.#lost = lost;
   }
 
-  /** This server owes an answer. A wait that has begun goes on. */
+  /** Starts waiting for a response from `server`. Running timers are not reset. */
   expect(server: string): void {
     this.#standstill ??= setTimeout(() => this.#lost(undefined), this.#stallMs);
     this.#silence ??= this.#searchAfter(this.#stallMs, server);
   }
 
-  /** A part of what was written has left. */
+  /** Records that outgoing data was flushed. */
   progressed(): void {
     this.#standstill?.refresh();
   }
@@ -45,7 +45,7 @@ export class StallGuard {
       await this.#finder.find();
       if (this.#silence !== timer) return;
       const { leader } = this.#finder;
-      // While nobody leads, the finder sets the pace.
+      // Without a leader, search again at once; the finder applies its own backoff.
       if (leader === undefined) this.#silence = this.#searchAfter(0, server);
       else if (leader === server) this.#silence = this.#searchAfter(this.#stallMs, server);
       else this.#lost(leader);

@@ -1,25 +1,25 @@
 /**
- * Everything that can go wrong with a request, and what the person may conclude from it:
- * `rejected`: it had no effect and never will; `unknown`: it may have had one, or yet get it.
+ * The error codes of the cluster, each with its HTTP status and outcome. A `rejected` request had
+ * no effect and never will. A request with an `unknown` outcome may have committed, or still can.
  */
 export const clusterErrors = {
   noLeader: {
     status: 503,
     outcome: 'rejected',
     title: 'No leader',
-    hint: 'Start more servers: a majority of them must reach each other. Then try again.',
+    hint: 'Make sure that a majority of the servers is running and connected, then retry.',
   },
   overloaded: {
     status: 429,
     outcome: 'rejected',
     title: 'Too many requests',
-    hint: 'Send less at a time, and try again after a moment.',
+    hint: 'Reduce the number of concurrent requests and retry shortly.',
   },
   outcomeUnknown: {
     status: 504,
     outcome: 'unknown',
     title: 'Outcome unknown',
-    hint: 'Ask GET /v1/batches/{batch}, or repeat it under the same Idempotency-Key.',
+    hint: 'Check GET /v1/batches/{batch}, or retry with the same Idempotency-Key.',
   },
   keyConflict: {
     status: 422,
@@ -30,26 +30,26 @@ export const clusterErrors = {
   idempotencyFull: {
     status: 429,
     outcome: 'rejected',
-    title: 'No room for another Idempotency-Key',
+    title: 'Idempotency-Key storage is full',
     hint: 'Try again in a minute or later, or raise limits.idempotencyMaxBytes of the servers.',
   },
   tooMuch: {
     status: 400,
     outcome: 'rejected',
-    title: 'Too much at once',
-    hint: 'Ask for less: a narrower range, or no sorting.',
+    title: 'Request or result too large',
+    hint: 'Request a narrower range, or remove the sorting.',
   },
   level: {
     status: 503,
     outcome: 'rejected',
-    title: 'Not all servers know this yet',
-    hint: 'Update the servers that are named; GET /v1/cluster shows the version of each.',
+    title: 'Feature not supported by all servers',
+    hint: 'Upgrade the listed servers; GET /v1/cluster shows the version of each.',
   },
   serverUnreachable: {
     status: 503,
     outcome: 'rejected',
     title: 'Server not reachable',
-    hint: 'Start it, or ask another server.',
+    hint: 'Start the server, or send the request to another one.',
   },
   unknownServer: {
     status: 404,
@@ -60,50 +60,50 @@ export const clusterErrors = {
   unsafeChange: {
     status: 409,
     outcome: 'rejected',
-    title: 'The members cannot be changed so',
-    hint: 'GET /v1/cluster shows who can be reached, and what is still on its way.',
+    title: 'Unsafe membership change',
+    hint: 'GET /v1/cluster shows the reachable servers and pending membership changes.',
   },
   stillNeeded: {
     status: 503,
     outcome: 'unknown',
-    title: 'Its services move first',
-    hint: 'Ask again: it goes when they run elsewhere, and after 20 s in any case.',
+    title: 'Server is draining its services',
+    hint: 'Retry. The server is removed once its services have moved, or after 20 s.',
   },
   cannotTransfer: {
     status: 409,
     outcome: 'rejected',
-    title: 'The leadership cannot go there',
-    hint: 'GET /v1/cluster shows who votes and follows; leave "to" out for the best server.',
+    title: 'Cannot transfer leadership',
+    hint: 'Choose a healthy voter from GET /v1/cluster, or omit "to" to let the leader choose.',
   },
   tooStale: {
     status: 503,
     outcome: 'rejected',
     title: 'Data too old',
-    hint: 'Ask again; or for a larger maxStalenessMs, or a minIndex that an answer has named.',
+    hint: 'Retry, raise maxStalenessMs, or use a minIndex from an earlier response.',
   },
   forgotten: {
     status: 410,
     outcome: 'rejected',
-    title: 'No longer kept',
-    hint: 'Read the keys as they are now, and watch from the revision of that answer.',
+    title: 'Revision compacted',
+    hint: 'Read the current keys, then watch from the revision in that response.',
   },
   future: {
     status: 400,
     outcome: 'rejected',
-    title: 'Not there yet',
-    hint: 'Use a revision that an answer has named.',
+    title: 'Future revision',
+    hint: 'Use a revision from an earlier response.',
   },
   unreadable: {
     status: 503,
     outcome: 'rejected',
-    title: 'Not readable',
-    hint: 'A file is damaged or missing; GET /v1/cluster and the logs of the servers say which.',
+    title: 'Stored data is unreadable',
+    hint: 'A file is corrupt or missing; see GET /v1/cluster and the server logs.',
   },
   diskFull: {
     status: 507,
     outcome: 'rejected',
     title: 'Disk full',
-    hint: 'Make room on the disk of the leader; reads go on, and writes again when there is some.',
+    hint: 'Free disk space on the leader. Reads still work, and writes resume automatically.',
   },
   invalidOperation: {
     status: 400,
@@ -126,26 +126,27 @@ export const clusterErrors = {
   notUnderstood: {
     status: 502,
     outcome: 'rejected',
-    title: 'Not understood',
-    hint: 'Run the same version of the client server and of all servers.',
+    title: 'Incompatible server response',
+    hint: 'Run the same version on the gateway and on all servers.',
   },
   refused: {
     status: 502,
     outcome: 'rejected',
     title: 'Refused by the cluster',
-    hint: 'The client server and the servers must have the same configuration file.',
+    hint: 'The gateway and the servers must use the same configuration file.',
   },
 } as const;
 
 export type ClusterErrorCode = keyof typeof clusterErrors;
 export type Outcome = 'rejected' | 'unknown';
 
+/** A failed cluster request. Branch on `code`, and check `outcome` before retrying a write. */
 export class ClusterError extends Error {
   override readonly name = 'ClusterError';
   readonly code: ClusterErrorCode;
-  /** The batch whose fate is open. */
+  /** ID of the batch with an unknown outcome, for `GET /v1/batches/{batch}`. */
   readonly batchId: string | undefined;
-  /** The oldest revision that is left, of what is `forgotten`. */
+  /** For the code `forgotten`: the oldest revision that has not been compacted. */
   readonly oldest: number | undefined;
 
   constructor(

@@ -1,9 +1,9 @@
-/** More edits than this are another word, not a slip of the hand. */
+/** Largest edit distance that still counts as a typo. */
 const editsMax = 2;
 
-/** The known name that was probably meant; undefined when none is near. */
+/** Returns the known name with the smallest edit distance, or undefined if none is close. */
 export function nearestName(written: string, known: readonly string[]): string | undefined {
-  // A name of two letters is within two edits of everything.
+  // Allow fewer edits for short names, which would otherwise match unrelated ones.
   const allowed = Math.min(editsMax, Math.floor(written.length / 2));
   const name = written.toLowerCase();
   for (let edits = 0; edits <= allowed; edits += 1) {
@@ -13,13 +13,13 @@ export function nearestName(written: string, known: readonly string[]): string |
   return undefined;
 }
 
-/** `; did you mean "ttl"?` or nothing: to be put behind a sentence. */
+/** Returns a message suffix such as `; did you mean "ttl"?`, or '' if no name is close. */
 export function suggestion(written: string, known: readonly string[]): string {
   const nearest = nearestName(written, known);
   return nearest === undefined ? '' : `; did you mean "${nearest}"?`;
 }
 
-/** Are they the same but for so many letters added, left out, changed or swapped? */
+/** Whether the strings differ by at most `edits` insertions, deletions, substitutions or swaps. */
 function isWithin(one: string, other: string, edits: number): boolean {
   if (one === other) return true;
   if (edits === 0 || Math.abs(one.length - other.length) > edits) return false;

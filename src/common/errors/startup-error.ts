@@ -1,6 +1,6 @@
 /**
- * Something outside the program keeps it from running: a file, a port, a disk. The message is one
- * sentence for the operator (what, where, what to do); the program prints it and exits with 1.
+ * The program cannot start because of its environment, such as an invalid file or a port in use.
+ * The message is written for the operator: the CLI prints it and exits with status 1.
  */
 export class StartupError extends Error {
   override readonly name = 'StartupError';

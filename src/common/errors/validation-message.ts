@@ -1,18 +1,18 @@
 import { z } from 'zod';
 import { suggestion } from './did-you-mean.ts';
 
-/* What is wrong with a value that people have written, in the words of one sentence. */
+/* Converts zod validation issues into one-line error messages. */
 
-/** A value is shown up to here; what is longer is not read by anybody. */
+/** Longer values are truncated in messages. */
 const shownMaxLength = 60;
 
 type RawIssue = Parameters<z.core.$ZodErrorMap>[0];
 type Path = readonly PropertyKey[];
 
 export type ValueWording = {
-  /** The place in words, such as `the parameter "limit"`. */
+  /** Describes a field path, for example as `the parameter "limit"`. */
   readonly placeOf: (path: string) => string;
-  /** What an unknown name is called, such as `parameter`. */
+  /** The term for a field in "unknown ..." messages, such as `parameter`. */
   readonly noun: string;
 };
 
@@ -20,7 +20,7 @@ export type CheckedValue<Value> =
   | { readonly type: 'right'; readonly value: Value }
   | { readonly type: 'wrong'; readonly path: Path; readonly problem: string };
 
-/** The value, if it has the shape; else what is wrong with it, and where. */
+/** Validates `value`. Returns the parsed value, or the path and message of one issue. */
 export function checkedBy<Shape extends z.ZodType>(
   shape: Shape,
   value: unknown,
@@ -31,11 +31,11 @@ export function checkedBy<Shape extends z.ZodType>(
   const result = shape.safeParse(value, options);
   if (result.success) return { type: 'right', value: result.data };
   const { issues } = result.error;
-  // A name that is written wrong is why another one is missing.
+  // Report a misspelled field first, because it usually explains a missing one.
   const issue = issues.find(({ code }) => code === 'unrecognized_keys') ?? issues[0];
   const { path, found } = foundAt(value, issue?.path ?? []);
   const place = placeOf(path.join('.'));
-  const message = issue?.message ?? 'not what was expected';
+  const message = issue?.message ?? 'which is invalid';
   return issue?.code === 'unrecognized_keys'
     ? {
         type: 'wrong',
@@ -45,7 +45,7 @@ export function checkedBy<Shape extends z.ZodType>(
     : { type: 'wrong', path, problem: `${place} is ${shown(found)}, ${message}` };
 }
 
-/** The value as it was written: a text may stand for an object, of which one member is wrong. */
+/** Follows `path` as far as the input goes. A schema may have expanded a string into an object. */
 function foundAt(value: unknown, path: Path): { readonly path: Path; readonly found: unknown } {
   let found = value;
   for (const [depth, name] of path.entries()) {
@@ -70,7 +70,7 @@ export function shown(value: unknown): string {
   return text.length <= shownMaxLength ? text : `${text.slice(0, shownMaxLength)}…`;
 }
 
-/** What would have been right. The library's own words are for those who know the library. */
+/** Describes the expected value in terms that need no knowledge of zod. */
 function expectationOf(issue: RawIssue, noun: string): string {
   switch (issue.code) {
     case 'invalid_type':
@@ -90,14 +90,14 @@ function expectationOf(issue: RawIssue, noun: string): string {
       return `unknown ${noun} ${JSON.stringify(written)}${suggestion(written, namesOf(issue))}`;
     }
     default:
-      return 'which was not expected';
+      return 'which is invalid';
   }
 }
 
 const typeNames: Readonly<Record<string, string>> = {
-  string: 'a text',
+  string: 'a string',
   number: 'a number',
-  int: 'a whole number',
+  int: 'an integer',
   boolean: 'true or false',
   array: 'an array',
   object: 'an object',
@@ -111,13 +111,13 @@ function boundText(origin: string, side: string, bound: number): string {
 const optionsOf = (issue: RawIssue): readonly string[] =>
   ('options' in issue ? (issue.options as unknown[]) : []).map(option => JSON.stringify(option));
 
-/** The names that the object knows. */
+/** Returns the field names of the object schema that raised the issue. */
 function namesOf({ inst }: RawIssue): string[] {
   const { shape = {} } = (inst?._zod.def ?? {}) as { shape?: object };
   return Object.keys(shape);
 }
 
-/** A whole number, with one sentence for whatever it is instead. */
+/** Schema of an integer in a range. Every invalid value gets the same message. */
 export const whole = (what: string, min: number, max: number) => {
   const error = `expected ${what} from ${min} to ${max}`;
   return z.number({ error }).int({ error }).min(min, { error }).max(max, { error });

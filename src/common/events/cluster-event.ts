@@ -26,54 +26,54 @@ export type SourceReason =
   | 'logCut'
   | 'closer';
 
-/** Everything that a person may be told about a server's life, in the order of its happening. */
+/** Events that a server emits for its log. */
 export type ClusterEvent =
   | { readonly type: 'clusterFounded'; readonly members: readonly NodeId[] }
-  /** It was founded before clusters had an identity: from now on it has one. */
+  /** A cluster that was bootstrapped without a cluster ID has been assigned one. */
   | { readonly type: 'clusterIdentified'; readonly clusterId: ClusterId | undefined }
-  /** A message of another cluster came, and was dropped; or our own reached a server of one. */
+  /** This server received a message from another cluster, or contacted a server of one. */
   | {
       readonly type: 'foreignCluster';
       readonly server: NodeId;
-      /** Undefined when the names differ already. */
+      /** Undefined if the cluster names differ. */
       readonly clusterId: ClusterId | undefined;
       readonly address: string | undefined;
-      /** It was met where we looked for a server of ours. */
+      /** True if this server made the contact, expecting a peer at that address. */
       readonly isAnswer: boolean;
     }
-  /** A message held a number that no server can have reached: all of it was dropped. */
+  /** A message was dropped because it contained a number outside the sanity bounds. */
   | { readonly type: 'implausible'; readonly server: NodeId; readonly what: string }
-  /** A newer configuration, of which nothing that this server knows says where it came from. */
+  /** A newer configuration arrived that cannot be linked to any member that this server knows. */
   | { readonly type: 'configUnrelated' }
   | { readonly type: 'waitingForServers'; readonly missing: readonly NodeId[] }
-  /** There is a cluster, and this server is no member of it. */
+  /** The cluster exists, but this server is not a member. */
   | { readonly type: 'waitingToBeAdded'; readonly by: NodeId }
-  /** A newcomer has shown up, and pulls the log. */
+  /** A new server has connected and is replicating the log as a learner. */
   | { readonly type: 'learnerAdded'; readonly id: NodeId }
   | { readonly type: 'voterAdded'; readonly id: NodeId; readonly voters: readonly NodeId[] }
   | { readonly type: 'memberGone'; readonly id: NodeId; readonly voters: readonly NodeId[] }
-  /** What somebody wanted of the members, now on its way. */
+  /** The leader accepted a membership change and has started to carry it out. */
   | { readonly type: 'memberChangeAccepted'; readonly change: MemberChange }
-  /** A configuration without this server (or with another directory); it may come to nothing. */
+  /** An uncommitted configuration omits this server or lists another data directory for it. */
   | {
       readonly type: 'notNamed';
       readonly isReplaced: boolean;
       readonly voters: readonly NodeId[];
     }
-  /** It did come to nothing. */
+  /** The configuration that caused `notNamed` was superseded; the server is still a member. */
   | { readonly type: 'namedAgain' }
-  /** This server was removed, or its directory was given up for another one: for certain. */
+  /** The removal of this server, or the replacement of its data directory, is final. */
   | { readonly type: 'removed'; readonly isReplaced: boolean }
-  /** This server was removed before it was started again, and waits to be added. */
+  /** This server was restarted after its removal and is waiting to be added again. */
   | { readonly type: 'leftBefore' }
-  /** The cluster knows this server with another data directory (it was wiped or replaced). */
+  /** The data directory differs from the registered one: it was wiped or replaced. */
   | { readonly type: 'foreignDirectory' }
   | { readonly type: 'preVoteStarted'; readonly term: Term }
   | { readonly type: 'electionStarted'; readonly term: Term }
   | { readonly type: 'voteGranted'; readonly candidate: NodeId; readonly term: Term }
   | { readonly type: 'voteDenied'; readonly candidate: NodeId; readonly term: Term }
   | { readonly type: 'electionWon'; readonly term: Term }
-  /** A new leader commits nothing until the lease of the one before it is over. */
+  /** A new leader commits nothing until the previous leader's lease has expired. */
   | { readonly type: 'waitingForOldLease'; readonly waitMs: number }
   | { readonly type: 'oldLeaseOver' }
   /** A leader has sent a heartbeat round, which renews its lease once a majority has seen it. */
@@ -94,43 +94,43 @@ export type ClusterEvent =
     }
   | { readonly type: 'committed'; readonly position: Position; readonly isLeader: boolean }
   | { readonly type: 'truncated'; readonly fromIndex: LogIndex; readonly source: NodeId }
-  /** A source wanted us to remove committed entries, or diverges within one term: refused. */
+  /** The sync source's log conflicts with committed entries, or diverges within one term. */
   | { readonly type: 'truncationRefused'; readonly fromIndex: LogIndex; readonly source: NodeId }
-  /** The log is shorter than others know it to have been: a part of it was lost. */
+  /** Peers remember a longer durable log than this server has now, so entries were lost. */
   | { readonly type: 'logLost'; readonly heldBefore: Position; readonly last: Position }
-  /** It holds again what a leader has confirmed since this server came up: it counts again. */
+  /** After `logLost`, the log has caught up with a current leader, so the server may vote again. */
   | { readonly type: 'logRecovered'; readonly position: Position }
-  /** So many voters have lost a part of their logs that nobody can be elected. */
+  /** So many voters have lost log entries that no leader can be elected. */
   | { readonly type: 'majorityLost'; readonly lost: readonly NodeId[] }
-  /** A source has nothing that continues our log. */
+  /** The sync source has no entries that extend the local log. */
   | { readonly type: 'pullRefused'; readonly source: NodeId }
-  /** Somebody asked this leader for something. Told only where records are kept for people. */
+  /** The leader received a client request. Emitted only if the text mirror is enabled. */
   | { readonly type: 'requestReceived'; readonly operation: string }
-  /** An entry has taken effect here. Told only where records are kept for people. */
+  /** This server applied an entry. Emitted only if the text mirror is enabled. */
   | { readonly type: 'entryApplied'; readonly operation: string; readonly isLeader: boolean }
-  /** The log has decided where a service runs. */
+  /** A placement decision for a service was applied. */
   | {
       readonly type: 'servicePlaced';
       readonly service: string;
       readonly from: string | undefined;
-      /** Undefined: no server can take it. */
+      /** Undefined if no server can run the service. */
       readonly to: string | undefined;
       readonly why: string;
     }
-  /** What was to take its place has come to nothing. */
+  /** The replacement instance failed, so the service stays on its current node. */
   | { readonly type: 'serviceStays'; readonly service: string; readonly why: string }
-  /** Nothing of it runs there any more. */
+  /** An instance of the service has stopped. */
   | {
       readonly type: 'serviceEnded';
       readonly service: string;
       readonly node: string | undefined;
       readonly why: string;
     }
-  /** The log has heard nothing of a server for so long that others get its services. */
+  /** A node was declared lost after a timeout, so its services are rescheduled. */
   | { readonly type: 'nodeLost'; readonly node: string }
   | { readonly type: 'snapshotWanted'; readonly source: NodeId }
   | { readonly type: 'snapshotInstalled'; readonly position: Position }
-  /** The configuration files of two members disagree about time. Safe, but not wanted. */
+  /** A peer has different timing settings. This is safe, but probably a configuration mistake. */
   | {
       readonly type: 'timingDiffers';
       readonly peer: NodeId;

@@ -1,14 +1,14 @@
 import type { ClusterEvent } from './cluster-event.ts';
 
 /*
- * The events in the words of the textbook exercise on Raft with leader leases: what dump.txt tells.
- * They are fixed: programs look for these very sentences.
+ * The messages of dump.txt, in the vocabulary of classic Raft with leader leases. External programs
+ * match these exact strings, so do not reword them.
  */
 
-/** The digits of a server's name; the name itself when it has none. */
+/** Returns the first number in a server's name, or the whole name if it has no digits. */
 export const numberOf = (server: string): string => /\d+/.exec(server)?.[0] ?? server;
 
-/** The sentences for an event of the server `self`; none when the textbook has none. */
+/** Returns the dump.txt lines for an event on server `self`. Most events have none. */
 function sentencesOf(event: ClusterEvent, self: string): readonly string[] {
   const own = numberOf(self);
   switch (event.type) {
@@ -48,14 +48,13 @@ function sentencesOf(event: ClusterEvent, self: string): readonly string[] {
 }
 
 /**
- * Puts the events of one server into sentences, in the order in which these are true. In the
- * textbook a candidate that has won waits for the lease of the leader before it, then is the
- * leader, then renews its own; here it leads, and sends heartbeats, from the election on, and
- * commits nothing until that lease is over.
+ * Converts a server's events to dump.txt lines in the order that the format requires: the election
+ * winner waits for the old lease, becomes leader, then renews its own lease. In this implementation
+ * the winner leads immediately and only delays commits, so "became the leader" is deferred.
  */
 export class ProtocolSentences {
   readonly #self: string;
-  /** That it has won is said when it is known that there is nothing to wait for any more. */
+  /** The "became the leader" line, deferred until the old lease is known to have expired. */
   #won: readonly string[] = [];
   #isWaiting = false;
 
@@ -63,7 +62,7 @@ export class ProtocolSentences {
     this.#self = self;
   }
 
-  /** What is to be said now, of this event and of what was kept back. */
+  /** Returns the lines to write for this event, including deferred lines that are now due. */
   after(event: ClusterEvent): readonly string[] {
     const own = sentencesOf(event, this.#self);
     switch (event.type) {
@@ -87,7 +86,9 @@ export class ProtocolSentences {
     }
   }
 
-  /** What was kept back although nothing else has happened. */
+  /**
+   * Returns and clears the deferred lines, unless the leader is still waiting for the old lease.
+   */
   rest(): readonly string[] {
     if (this.#isWaiting) return [];
     const won = this.#won;

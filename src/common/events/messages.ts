@@ -7,24 +7,24 @@ export type Sentence = { readonly level: Level; readonly text: string };
 const chosenReasons: Readonly<Record<SourceReason, string>> = {
   leader: 'it is the leader',
   leaderUnreachable: 'the leader cannot be reached directly',
-  noLeader: 'there is no leader, and it has entries that we lack',
-  sourceSilent: 'the former source went silent',
-  sourceBehind: 'the former source fell behind',
-  cycle: 'the former source pulled from us',
-  removed: 'the former source is no member any more',
-  logCut: 'the former source has cut its log',
-  closer: 'it is the closest that has what we need',
+  noLeader: 'there is no leader, and that server has newer entries',
+  sourceSilent: 'the previous sync source stopped responding',
+  sourceBehind: 'the previous sync source fell behind',
+  cycle: 'the previous sync source formed a replication cycle',
+  removed: 'the previous sync source was removed from the cluster',
+  logCut: 'the previous sync source compacted the required entries',
+  closer: 'it is the closest server with the required entries',
 };
 const droppedReasons: Readonly<Record<SourceReason, string>> = {
   leader: 'the leader can be reached directly',
-  leaderUnreachable: 'another one reaches the leader',
+  leaderUnreachable: 'another server can reach the leader',
   noLeader: 'there is no leader',
-  sourceSilent: 'it went silent',
-  sourceBehind: 'it has nothing for us',
-  cycle: 'it pulls from us, over others',
-  removed: 'it is no member any more',
-  logCut: 'it has cut off what we need from its log',
-  closer: 'another one is closer',
+  sourceSilent: 'it stopped responding',
+  sourceBehind: 'it has no newer entries',
+  cycle: 'replication cycle detected',
+  removed: 'it was removed from the cluster',
+  logCut: 'it compacted the required entries',
+  closer: 'another server is closer',
 };
 
 const positionText = ({ term, index }: Position): string => `entry ${index} of term ${term}`;
@@ -39,60 +39,55 @@ type Sentences = {
 };
 
 const sentences: Sentences = {
-  clusterFounded: ({ members }) => info(`part of the cluster ${members.join(', ')}`),
+  clusterFounded: ({ members }) => info(`joined the cluster with members ${members.join(', ')}`),
   clusterIdentified: ({ clusterId }) =>
-    info(`the cluster had no identity of its own: from now on it is ${clusterId}`),
+    info(`the cluster had no ID and was assigned ${clusterId}`),
   configUnrelated: () =>
     warn(
-      'while this server was away it was removed, and all others were replaced: it takes no part ' +
-        'any more; to come back as a new server, delete its data, add it again and start it',
+      'this server was removed while offline and all other members were replaced, so it ' + 'cannot participate; to rejoin, delete its data, add it as a new server and restart ' + 'it',
     ),
   implausible: ({ server, what }) =>
     warn(
-      `a message of ${server} was dropped: ${what}, which no server can have reached; ` +
-        'its program or its machine is broken',
+      `dropped a message from ${server}: ${what}, which exceeds the sanity bounds; check ` + 'that server for software or hardware faults',
     ),
   foreignCluster: event => warn(foreignText(event)),
   waitingForServers: ({ missing }) =>
-    info(`waiting for ${missing.join(', ')} to found the cluster with`),
+    info(`waiting for ${missing.join(', ')} to bootstrap the cluster`),
   waitingToBeAdded: ({ by }) =>
     info(
-      `waits to be added: ${by} belongs to a cluster that does not name this server; add it to ` +
-        'the configuration file of a running server, or with "gossip-raft member add"',
+      `waiting to be added: this server is not a member of the cluster of ${by}; add it to ` + 'the configuration file of a running server, or with "gossip-raft member add"',
     ),
-  learnerAdded: ({ id }) => info(`${id} has come, and is no voter until it has caught up`),
-  voterAdded: ({ id, voters }) => info(`${id} is a voter now, of ${voters.join(', ')}`),
-  memberGone: ({ id, voters }) => info(`${id} is no member any more, of ${voters.join(', ')}`),
+  learnerAdded: ({ id }) => info(`${id} joined as a learner and will vote once it has caught up`),
+  voterAdded: ({ id, voters }) => info(`${id} is now a voter; voters: ${voters.join(', ')}`),
+  memberGone: ({ id, voters }) => info(`${id} left the cluster; voters: ${voters.join(', ')}`),
   memberChangeAccepted: ({ change }) => info(changeText(change)),
   notNamed: ({ isReplaced, voters }) =>
     info(
       (isReplaced
-        ? 'another data directory is to take the place of this one'
-        : 'this server is to leave the cluster') +
-        `; it stays until a majority of ${voters.join(', ')} is known to do without it`,
+        ? "this server's data directory is being replaced"
+        : 'this server is being removed from the cluster') +
+        `; it keeps running until a majority of ${voters.join(', ')} confirms the change`,
     ),
-  namedAgain: () => info('a member again: the change that left this server out came to nothing'),
+  namedAgain: () => info('this server remains a member: its removal was not committed'),
   removed: ({ isReplaced }) =>
     warn(
       isReplaced
-        ? 'another data directory takes the place of this one in the cluster: this server stops'
-        : 'this server was removed from the cluster and stops',
+        ? "the cluster replaced this server's data directory with another one; shutting down"
+        : 'this server was removed from the cluster; shutting down',
     ),
   leftBefore: () =>
     info(
-      'this server was removed from the cluster before, and waits: added again, it comes back ' +
-        'with its data',
+      'this server was removed from the cluster before this start; add it again to rejoin ' + 'with its existing data',
     ),
   foreignDirectory: () =>
     warn(
-      'the cluster knows this server with another data directory (this one was wiped): it takes ' +
-        'no part; bring the old directory back, or give it up with "gossip-raft member replace"',
+      'this server cannot participate: it is registered with another data directory (this ' + 'one was wiped); restore the old directory, or run "gossip-raft member replace"',
     ),
   preVoteStarted: ({ term }) =>
-    info(`no leader heard of in term ${term}: asking who would vote for us`),
+    info(`no leader contact in term ${term}: starting pre-vote`),
   electionStarted: ({ term }) => info(`election started for term ${term}`),
   voteGranted: ({ candidate, term }) => info(`voted for ${candidate} in term ${term}`),
-  voteDenied: ({ candidate, term }) => info(`no vote for ${candidate} in term ${term}`),
+  voteDenied: ({ candidate, term }) => info(`denied vote to ${candidate} in term ${term}`),
   electionWon: ({ term }) => info(`election won: leader of term ${term}`),
   electionLost: ({ term, reason }) =>
     info(`election lost in term ${term}: ${electionLostReasons[reason]}`),
@@ -101,11 +96,11 @@ const sentences: Sentences = {
   steppedDown: ({ term, reason }) =>
     warn(`no longer leader of term ${term}: ${stepDownReasons[reason]}`),
   waitingForOldLease: ({ waitMs }) =>
-    info(`the former leader may hold its lease: no commit for ${Math.ceil(waitMs)} ms`),
-  oldLeaseOver: () => info('the lease of the former leader is over: commits from now on'),
+    info(`delaying commits for ${Math.ceil(waitMs)} ms until the previous leader's lease expires`),
+  oldLeaseOver: () => info("the previous leader's lease has expired; commits can proceed"),
   roundStarted: () => info('heartbeat sent, lease renewed once a majority has seen it'),
   transferStarted: ({ to }) => info(`transferring the leadership to ${to}`),
-  transferAbandoned: ({ to }) => warn(`${to} did not take the leadership over in time: leading on`),
+  transferAbandoned: ({ to }) => warn(`leadership transfer to ${to} timed out; remaining leader`),
   sourceChosen: ({ source, reason }) => info(`pulls from ${source}: ${chosenReasons[reason]}`),
   sourceDropped: ({ source, reason }) =>
     info(`no longer pulls from ${source}: ${droppedReasons[reason]}`),
@@ -118,41 +113,36 @@ const sentences: Sentences = {
     info(`${isLeader ? 'committed' : 'learned of the commit'} up to ${positionText(position)}`),
   truncated: ({ fromIndex, source }) =>
     warn(
-      `removed uncommitted entries from ${fromIndex} on, which the log of ${source} does not have`,
+      `truncated uncommitted entries from index ${fromIndex}: they conflict with ${source}`,
     ),
   truncationRefused: ({ fromIndex, source }) =>
-    warn(`${source} has another entry ${fromIndex} than we have committed: not pulling from it`),
+    warn(`rejected sync source ${source}: its log conflicts with committed entry ${fromIndex}`),
   logLost: ({ heldBefore, last }) =>
     error(
-      `this server held ${positionText(heldBefore)} on its disk, as others know, and its log now ` +
-        `ends with ${positionText(last)}: a part of it was lost. It has no vote until it holds ` +
-        'again what a leader has confirmed; check the disk',
+      'log entries were lost: peers report that this server had persisted ' + `${positionText(heldBefore)}, but its log ends at ${positionText(last)}. It will not ` + 'vote until it has caught up with a leader; check the disk',
     ),
   logRecovered: ({ position }) =>
-    info(`holds again all that was confirmed since its start (${positionText(position)}): votes`),
+    info(`log recovered up to ${positionText(position)}; this server can vote again`),
   majorityLost: ({ lost }) =>
     error(
-      `${lost.join(', ')} have lost a part of their logs, and the others are no majority: nobody ` +
-        'can be elected who surely knows what was committed. Put back what was lost, or make a ' +
-        'new cluster out of the best directory that is left (gossip-raft recover)',
+      `no leader can be elected safely: ${lost.join(', ')} lost log entries, and the other ` + 'voters are not a majority. Restore the lost files, or create a new cluster from the ' + 'most complete data directory (gossip-raft recover)',
     ),
-  pullRefused: ({ source }) => info(`${source} has nothing that continues our log`),
+  pullRefused: ({ source }) => info(`${source} has no entries that extend the local log`),
   requestReceived: ({ operation }) => info(`received ${operation}`),
   entryApplied: ({ operation }) => info(`applied ${operation}`),
   servicePlaced: event => info(`${placeText(event)}: ${event.why}`),
   serviceStays: ({ service, why }) => warn(`${service} stays where it is: ${why}`),
   serviceEnded: ({ service, node, why }) =>
     info(`ended ${service}${node === undefined ? '' : ` on ${node}`}: ${why}`),
-  nodeLost: ({ node }) => warn(`lost ${node}: its services go elsewhere`),
-  snapshotWanted: ({ source }) => info(`too far behind: gets a snapshot from ${source}`),
-  snapshotInstalled: ({ position }) => info(`goes on from a snapshot, ${positionText(position)}`),
+  nodeLost: ({ node }) => warn(`lost node ${node}: rescheduling its services`),
+  snapshotWanted: ({ source }) => info(`log is too far behind: requesting a snapshot from ${source}`),
+  snapshotInstalled: ({ position }) => info(`installed a snapshot at ${positionText(position)}`),
   timingDiffers: ({ peer, theirs, ours }) =>
     warn(
-      `${peer} has another timing in its configuration file (${timingText(theirs)}) than this ` +
-        `server (${timingText(ours)}); make them the same, and restart one server after the other`,
+      `timing settings differ between ${peer} (${timingText(theirs)}) and this server ` + `(${timingText(ours)}); make them the same, then restart the servers one at a time`,
     ),
-  diskStalled: () => warn('the disk does not finish its writes'),
-  diskRecovered: () => info('the disk finishes its writes again'),
+  diskStalled: () => warn('disk writes have stalled'),
+  diskRecovered: () => info('disk writes have resumed'),
   peerReached: ({ peer }) => info(`connected to ${peer}`),
   peerLost: ({ peer }) => warn(`no connection to ${peer}`),
 };
@@ -175,29 +165,27 @@ type Foreign = Extract<ClusterEvent, { type: 'foreignCluster' }>;
 function foreignText({ server, clusterId, address, isAnswer }: Foreign): string {
   const cluster = clusterId === undefined ? 'another cluster' : `the cluster ${clusterId}`;
   return isAnswer
-    ? `the address of ${server}${address === undefined ? '' : `, ${address},`} now belongs to ` +
-        `${cluster}, which is not ours: correct the port in the configuration file`
-    : `a message of ${server} of ${cluster} was dropped: it takes this server for one of its ` +
-        'own; correct the port in its configuration file, or stop it';
+    ? `the address of ${server}${address === undefined ? '' : `, ${address},`} now belongs ` + `to ${cluster} instead of this one: correct the port in the configuration file`
+    : `dropped a message from ${server} of ${cluster}, which mistakes this server for a ` + 'peer; correct the port in its configuration file, or stop it';
 }
 
 function changeText(change: MemberChange): string {
   switch (change.type) {
     case 'put':
-      return `${change.id} at ${change.address} shall be a member`;
+      return `membership change accepted: add ${change.id} at ${change.address}`;
     case 'remove':
-      return `${change.id} shall leave the cluster`;
+      return `membership change accepted: remove ${change.id}`;
     case 'replace':
-      return `the data directory of ${change.id} is given up for a new one`;
+      return `membership change accepted: replace the data directory of ${change.id}`;
   }
 }
 
 const stepDownReasons = {
-  noQuorum: 'no majority hears us',
-  fruitless: 'we are heard, but nobody gets what we write',
+  noQuorum: 'lost contact with the majority',
+  fruitless: 'replication stalled although followers receive heartbeats',
   newerTerm: 'there is a newer term',
   transferred: 'transferred the leadership',
-  recovering: 'a part of its log was lost',
+  recovering: 'local log entries were lost',
 } as const;
 
 const electionLostReasons = {
@@ -205,10 +193,10 @@ const electionLostReasons = {
   newerTerm: 'there is a newer term',
   newerConfig: 'the members have changed',
   noMajority: 'no majority voted for us',
-  recovering: 'a part of our log was lost',
+  recovering: 'local log entries were lost',
 } as const;
 
-/** An event in words, for terminals and log files. */
+/** Returns the log level and message for an event. */
 export function sentenceFor<Type extends ClusterEvent['type']>(
   event: Extract<ClusterEvent, { type: Type }>,
 ): Sentence {

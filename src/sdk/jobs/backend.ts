@@ -8,7 +8,7 @@ import type { JobState } from '../../machines/jobs/job.ts';
 
 export type AddedJob = ReturnType<typeof addedJobs>[number];
 export type QueueBody = ReturnType<typeof queueBody>;
-/** As `POST /v1/jobs/settle` answers for each word. */
+/** The result of one settle request, as `POST /v1/jobs/settle` returns it. */
 export type Settled = {
   readonly id: string;
   readonly accepted: boolean;
@@ -18,7 +18,7 @@ export type Settled = {
 export type Held = { readonly id: string; readonly token: number };
 export type HoldState = 'held' | 'cancelled' | 'lost';
 
-/** A job that a worker has got; over gRPC with its payload as it was written, too. */
+/** A claimed job. Over gRPC, it also carries the original JSON text of its payload. */
 export type HandedJob = ClaimedBody & { readonly payloadText?: string };
 
 export type JobReadLimits = {
@@ -41,7 +41,7 @@ export type ClaimWish = {
   readonly leaseMs?: number | undefined;
 };
 
-/** A job has come into a state, or is no longer kept (`removed`). */
+/** A job entered a new state or was deleted (`removed`). */
 export type JobNews = {
   readonly state: JobState | 'removed';
   readonly id: string;
@@ -54,14 +54,14 @@ export type JobNews = {
 };
 export type EventListener = {
   readonly heard: (event: JobNews) => void;
-  /** Something was missed; it goes on with what comes. */
+  /** Called when events may have been missed. The watch reconnects by itself. */
   readonly failed: (error: Error) => void;
 };
 
 /**
- * What queues and workers need of a cluster, over gRPC or over HTTP: the words are those of
- * docs/http.md. Whatever fails rejects with a ClusterError, or with a RequestProblem when the
- * request itself is wrong. What is said twice counts once.
+ * The cluster operations that queues and workers use, implemented over gRPC and over HTTP. The
+ * types follow docs/reference/http-api.md. Methods reject with a RequestProblem for an invalid
+ * request, and otherwise with a ClusterError. Automatic retries are deduplicated.
  */
 export type JobDoor = {
   add(jobs: readonly WrittenJob[]): Promise<readonly AddedJob[]>;
@@ -70,18 +70,18 @@ export type JobDoor = {
   steer(id: string, action: Exclude<Steering, 'remove'>): Promise<void>;
   queue(name: string): Promise<QueueBody>;
   configure(queue: string, settings: WrittenSettings): Promise<void>;
-  /** Waits for work; none when there was nothing in time, or `signal` says that nobody waits. */
+  /** Waits for jobs. Returns an empty array if `waitMs` passes or `signal` aborts first. */
   claim(
     wish: ClaimWish,
     options: { readonly waitMs: number; readonly signal: AbortSignal },
   ): Promise<readonly HandedJob[]>;
-  /** Each word has its answer, in their order. */
+  /** Completes, fails, releases or renews jobs. Returns one result per request, in order. */
   settle(words: readonly Said[]): Promise<readonly Settled[]>;
-  /** Whether jobs are still with those who have them; costs no entry of the log. */
+  /** Checks whether the workers still hold these jobs, without writing to the log. */
   standings(jobs: readonly Held[]): Promise<readonly HoldState[]>;
-  /** Events of one queue from now on; the function that it returns ends them. */
+  /** Subscribes to a queue's future events and returns a function that unsubscribes. */
   watch(queue: string, listener: EventListener): () => void;
-  /** Another one to the same cluster may be opened with it in another thread. */
+  /** Serializable address with which another thread can connect to the same cluster. */
   readonly address: DoorAddress;
   close(): void;
 };
@@ -90,5 +90,5 @@ export type DoorAddress =
   | { readonly type: 'cluster'; readonly options: ClusterClientOptions }
   | { readonly type: 'http'; readonly url: string };
 
-/** So long a door tries to have an answer, unless it is told otherwise. */
+/** Default time limit for a request, including retries. */
 export const doorPatienceMs = 30_000;

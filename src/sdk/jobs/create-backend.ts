@@ -3,7 +3,7 @@ import type { BackendOptions, DoorAddress, JobDoor } from './backend.ts';
 import { ClusterDoor } from './grpc-backend.ts';
 import { HttpDoor } from './http-backend.ts';
 
-/** A client of the servers, or the URL of a client server such as `http://127.0.0.1:8000`. */
+/** A client from `connect()`, or a gateway URL such as `http://127.0.0.1:8000`. */
 export type Cluster = ClusterClient | string;
 
 export const doorTo = (cluster: Cluster, options: BackendOptions = {}): JobDoor =>
@@ -11,7 +11,7 @@ export const doorTo = (cluster: Cluster, options: BackendOptions = {}): JobDoor 
     ? new HttpDoor(cluster, options)
     : new ClusterDoor(uncheckedClient(cluster), options);
 
-/** The same door once more, with connections of its own. */
+/** Creates a backend with its own connections from the address of another backend. */
 export const reopen = (address: DoorAddress): JobDoor =>
   address.type === 'http'
     ? new HttpDoor(address.url)

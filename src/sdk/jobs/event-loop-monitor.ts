@@ -1,8 +1,8 @@
 const lookEveryMs = 500;
-/** Shorter ones happen in any program. */
+/** Shorter stalls are normal and are not reported. */
 const toldFromMs = 1000;
 
-/** Tells afterwards for how long the event loop has stood still. */
+/** Reports the duration of each event-loop stall after it ends. */
 export class StandstillWatch {
   readonly #timer: NodeJS.Timeout;
 
@@ -13,7 +13,6 @@ export class StandstillWatch {
       dueMs = performance.now() + lookEveryMs;
       if (lateMs >= toldFromMs) tell(lateMs);
     }, lookEveryMs);
-    // It keeps no process alive.
     this.#timer.unref();
   }
 

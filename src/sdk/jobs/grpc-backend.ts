@@ -40,13 +40,13 @@ import {
 import { waitAtMost } from './time-limit.ts';
 
 const byLease = { consistency: 'lease' } as const;
-/** A watch that cannot go on begins anew then. */
+/** Delay before reopening a failed watch. */
 const anewMs = 300;
 const concurrentReadsMax = 50;
 /** Lets the client's own, more specific timeout error arrive first. */
 const timeoutMarginMs = 100;
 
-/** Over gRPC, to whoever leads. */
+/** Job backend that connects directly to the leader over gRPC. */
 export class ClusterDoor implements JobDoor {
   readonly #client: ClusterClient;
   readonly #claims: JobClaims;
@@ -56,7 +56,7 @@ export class ClusterDoor implements JobDoor {
   readonly #ownsClient: boolean;
   readonly #timeoutMs: number;
 
-  /** Whoever owns its client closes it, too. */
+  /** With `ownsClient`, closing the backend also closes the client. */
   constructor(client: ClusterClient, { ownsClient = false, patienceMs = doorPatienceMs } = {}) {
     this.#client = client;
     this.#timeoutMs = Math.min(Math.ceil(patienceMs), timerMaxMs);
@@ -132,7 +132,7 @@ export class ClusterDoor implements JobDoor {
       this.#client.query('jobs.queues', asked, byLease, timeoutMs),
     );
     const [queue] = answer.queues;
-    if (queue === undefined) throw new Error('every name is a queue');
+    if (queue === undefined) throw new Error('the response does not contain the requested queue');
     return queueBody(queue);
   }
 

@@ -31,8 +31,8 @@ import { exchange } from './http-exchange.ts';
 
 const retryMs = 200;
 /**
- * A request that waits for work is never broken off: what it gets in that moment would be lost to
- * its lease. So it is short.
+ * Claim long polls are short because a closing worker waits for them: aborting one could strand a
+ * job that was just claimed until its lease expires.
  */
 const claimWaitMaxMs = 2000;
 /** Below the 60 s read timeout of a default nginx. */
@@ -56,7 +56,7 @@ type Asked = {
   readonly attemptMs?: number;
 };
 
-/** Over HTTP, by a client server. */
+/** Job backend that connects to a gateway over HTTP. */
 export class HttpDoor implements JobDoor {
   readonly #url: string;
   readonly #patienceMs: number;
@@ -149,7 +149,7 @@ export class HttpDoor implements JobDoor {
 
   close(): void {}
 
-  /** Again and again under one key, so that it counts once. */
+  /** Sends a request with retries. All attempts share one idempotency key. */
   async #ask(
     asked: Asked,
     { deadlineMs = Number.POSITIVE_INFINITY, retry = asked } = {},
@@ -200,7 +200,7 @@ export class HttpDoor implements JobDoor {
   }
 }
 
-/** Somebody else may answer in a moment. */
+/** Transient errors, after which a request is retried. */
 const passing: ReadonlySet<ClusterErrorCode> = new Set([
   'noLeader',
   'overloaded',
@@ -211,17 +211,17 @@ const createIdempotencyHeader = ({ method }: Asked): Record<string, string> =>
   method === 'GET' ? {} : { 'idempotency-key': randomUUID() };
 const pathOf = (id: string): string => `/v1/jobs/${encodeURIComponent(id)}`;
 
-/** What a client server has answered, as it would be thrown over gRPC. */
+/** Converts a gateway's error response to the error that the gRPC backend would throw. */
 function problemIn(status: number, text: string): Error {
   const { code = '', detail = '', hint = '' } = problemOf(text) ?? {};
   if (Object.hasOwn(clusterErrors, code)) return new ClusterError(code as ClusterErrorCode, detail);
-  // Too many connections, say, or a proxy in between: that says nothing of what was asked.
+  // These statuses can come from a proxy or a connection limit, so the outcome is unknown.
   if (status >= 500 || status === 408) {
     const said = detail || text.slice(0, 200);
-    return new ClusterError('outcomeUnknown', `no answer but ${status}: ${said}`);
+    return new ClusterError('outcomeUnknown', `request failed with HTTP ${status}: ${said}`);
   }
   if (code !== '') return new RequestProblem(code as RequestProblemCode, detail, hint);
-  return new Error(`this is no answer of a client server: ${text.slice(0, 200)}`);
+  return new Error(`the response does not come from a gateway: ${text.slice(0, 200)}`);
 }
 
 function problemOf(text: string): Partial<Problem> | undefined {

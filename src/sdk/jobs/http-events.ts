@@ -6,16 +6,16 @@ import type { EventListener, JobNews } from './backend.ts';
 const retryMs = 200;
 /** The gateway sends a keep-alive comment every 10 s. */
 const defaultIdleTimeoutMs = 25_000;
-/** Events that tell of no job. */
+/** Stream control events, which do not describe a job. */
 const quiet: ReadonlySet<string> = new Set(['start', 'progress']);
 
-/** The server-sent events of a queue, over as many connections as it takes. */
+/** Reads a queue's server-sent events and reconnects when the connection fails. */
 export class HttpEvents {
   readonly #url: string;
   readonly #listener: EventListener;
   readonly #idleTimeoutMs: number;
   readonly #gone = new AbortController();
-  /** Behind it the next connection goes on. */
+  /** The next connection resumes after this event ID. */
   #seen: string | undefined;
 
   constructor(url: string, listener: EventListener, idleTimeoutMs = defaultIdleTimeoutMs) {

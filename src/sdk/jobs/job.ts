@@ -2,27 +2,27 @@ import { z } from 'zod';
 import { assertArgument, optionsSchema } from '../../common/errors/arguments.ts';
 import type { HandedJob } from './backend.ts';
 
-/** A job, as its handler gets it. */
+/** A job as it is passed to a handler. */
 export type Job<Data = unknown> = {
   readonly id: string;
   readonly queue: string;
-  /** What kind of work it is. */
+  /** The job type given to `Queue.add`. */
   readonly type: string;
   readonly data: Data;
-  /** The data as JSON. Over gRPC as it was written, with digits that no number here can hold. */
+  /** `data` as JSON. Over gRPC this is the original text, so large numbers keep their precision. */
   readonly dataText: string;
   readonly group: string | null;
   readonly priority: number;
-  /** From 1 on. */
+  /** The number of this attempt, starting at 1. */
   readonly attempt: number;
   readonly maxAttempts: number;
   /**
-   * Grows with every claim in the cluster. Shown to another system that remembers the greatest, it
-   * keeps out whoever has lost the job and does not know it yet.
+   * Fencing token, which increases with every claim in the cluster. An external system that tracks
+   * the highest token can reject a worker that has lost the job without noticing.
    */
   readonly token: number;
   readonly addedAt: string;
-  /** What the attempt before has told last. */
+  /** The last progress value reported by the previous attempt. */
   readonly progress: unknown;
 };
 
@@ -41,14 +41,14 @@ export const jobOf = <Data>(body: HandedJob): Job<Data> => ({
   progress: body.progress,
 });
 
-/** Thrown by a handler: the job is dead, however many attempts are left. */
+/** Throw this from a handler to mark the job `dead` without further retries. */
 export class UnrecoverableError extends Error {
   override readonly name = 'UnrecoverableError';
 }
 
 /**
- * Thrown by a handler: the next attempt comes after so long, whatever the backoff says. What is no
- * time at all leaves that to the backoff.
+ * Throw this from a handler to retry the job after `delayMs` milliseconds instead of its backoff.
+ * If `delayMs` is not a finite number, the backoff applies.
  */
 export class RetryError extends Error {
   override readonly name = 'RetryError';
@@ -64,7 +64,7 @@ const retryOptionsSchema = optionsSchema({
   delayMs: z.custom(value => typeof value === 'number', { error: 'expected a number' }).nullish(),
 });
 
-/** Why the signal of a handler was raised. */
+/** The abort reason of a handler's signal. */
 export class JobEnded extends Error {
   override readonly name = 'JobEnded';
   readonly reason: 'cancelled' | 'lost' | 'timedOut' | 'closed';
@@ -76,9 +76,9 @@ export class JobEnded extends Error {
   }
 }
 const sentences = {
-  cancelled: 'somebody has cancelled the job',
-  lost: 'the lease of the job is over, or another worker has it',
-  timedOut: 'the attempt has taken longer than the job allows',
+  cancelled: 'the job was cancelled',
+  lost: "the job's lease expired, or another worker claimed the job",
+  timedOut: "the attempt exceeded the job's timeoutMs",
   closed: 'the worker is closing; the job is requeued unless its maxAttempts is 1',
 };
 const reasonSchema = z.enum(Object.keys(sentences));

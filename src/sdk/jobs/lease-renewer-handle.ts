@@ -19,8 +19,8 @@ type RenewalListener = {
 };
 
 /**
- * The heart of a worker, as its worker sees it. It beats before there are jobs: to begin takes
- * time.
+ * The worker's handle to its lease renewal thread. The thread is started before any job is claimed,
+ * because it takes time to start.
  */
 export class Heartbeats {
   readonly #door: JobDoor;
@@ -47,7 +47,7 @@ export class Heartbeats {
     this.#say({ type: 'begin', jobs });
   }
 
-  /** Those that end in the same moment are told together. */
+  /** Stops renewing a job's lease. Calls in one event-loop iteration share a message. */
   end(token: number): void {
     this.#jobs.delete(token);
     this.#ended.push(token);

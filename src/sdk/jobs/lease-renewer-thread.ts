@@ -3,7 +3,7 @@ import type { DoorAddress } from './backend.ts';
 import { reopen } from './create-backend.ts';
 import { Heart, type RenewerMessage, type ToHeart } from './lease-renewer.ts';
 
-/* The thread in which the heart of a worker beats. */
+/* Entry point of the thread that renews a worker's job leases. */
 
 const post = (message: RenewerMessage): void => parentPort?.postMessage(message);
 const heart = new Heart(reopen(workerData as DoorAddress), post, post);

@@ -8,11 +8,11 @@ export type HeldJob = Held & {
 };
 /** Leases that the cluster extended, and the `processNowMs` at which the request was sent. */
 export type LeaseRenewals = { readonly tokens: readonly number[]; readonly atMs: number };
-/** Jobs that a worker has got, and those that it has no more. */
+/** Instructs the renewer to start or stop renewing leases. */
 export type ToHeart =
   | { readonly type: 'begin'; readonly jobs: readonly HeldJob[] }
   | { readonly type: 'end'; readonly tokens: readonly number[] };
-/** The worker has the job no longer. */
+/** Notifies the worker that it no longer holds a job. */
 export type FromHeart = { readonly token: number; readonly standing: Exclude<HoldState, 'held'> };
 
 export type RenewerMessage = FromHeart | LeaseRenewals | 'ready';
@@ -22,16 +22,16 @@ export const processNowMs = (): number => Number(process.hrtime.bigint()) / 1e6;
 
 /** Cancelled jobs are noticed within this time. */
 const lookEveryMs = 500;
-/** A lease is renewed when so much of it is over. */
+/** A lease is renewed after this fraction of its duration. */
 const renewedShare = 1 / 3;
-/** The clock here may be slow, and that of the leader fast, by 10 % each. */
+/** Fraction of a lease to rely on: the local clock may be 10% slow and the leader's 10% fast. */
 const trustedShare = 0.8;
 
 type Beating = HeldJob & { renewsAtMs: number; lostAtMs: number; readonly sinceMs: number };
 
 /**
- * Keeps the leases of jobs alive, and tells which of them are lost. It stands in a thread of its
- * own: so it goes on while a handler keeps the event loop of its worker busy.
+ * Renews job leases and reports lost ones. It runs in its own thread, so renewal continues while a
+ * handler blocks the worker's event loop.
  */
 export class Heart {
   readonly #door: JobDoor;
@@ -51,7 +51,7 @@ export class Heart {
     this.#door = door;
     this.#tell = tell;
     this.#timer = setInterval(() => {
-      // A cluster that is cut off lets each question wait, and somebody else has the job by then.
+      // Expire leases locally: in a partition, requests hang while another worker gets the job.
       this.#loseOverdue();
       this.#look().catch(() => undefined);
     }, lookEveryMs);

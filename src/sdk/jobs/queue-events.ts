@@ -9,8 +9,8 @@ import { type Cluster, doorTo } from './create-backend.ts';
 type Events = { [State in JobState | 'removed']: [event: JobNews] } & { error: [error: Error] };
 
 /**
- * Tells of every change of state in a queue, from now on: an event by the name of each state
- * (`done`, `failed`, …), and `removed`; `error` when some of them were missed.
+ * Emits an event for each future state change of a queue's jobs. Events are named after the new
+ * state (`done`, `failed`, …) or `removed`. `error` means that events may have been missed.
  */
 export class QueueEvents extends EventEmitter<Events> {
   readonly #stop: () => void;
@@ -25,7 +25,7 @@ export class QueueEvents extends EventEmitter<Events> {
     const stop = door.watch(queue, {
       heard: event => this.emit(event.state, event),
       failed: error => {
-        // Nobody who does not care needs to listen.
+        // An `error` event without a listener would crash the process.
         if (this.listenerCount('error') > 0) this.emit('error', error);
       },
     });

@@ -18,8 +18,9 @@ import {
 import type { AddedJob, JobDoor, QueueBody } from './backend.ts';
 import { type Cluster, doorTo } from './create-backend.ts';
 
-/** What may be said of a job beside its type and data: see the table in docs/http.md. */
+/** Options of a job. docs/guides/jobs.md describes them. */
 export type JobOptions = Omit<WrittenJob, 'queue' | 'type' | 'payload' | 'runAt'> & {
+  /** Earliest start, as a Date, an ISO 8601 string or Unix milliseconds. Defaults to now. */
   readonly runAt?: Date | string | number | undefined;
 };
 export type NewJobOfQueue<Data> = JobOptions & { readonly type: string; readonly data: Data };
@@ -28,12 +29,11 @@ const longPollMaxMs = 30_000;
 /** Time that `finished` allows for reading the job once `waitMs` has passed. */
 const finalReadMaxMs = 2000;
 
-/** Adds jobs to one queue, and asks what has become of them. */
+/** Adds jobs to one queue, and inspects and manages them. */
 export class Queue<Data = unknown> {
   readonly name: string;
   readonly #door: JobDoor;
 
-  /** An answer is waited for so long: 30 s, unless `patienceMs` says otherwise. */
   constructor(cluster: Cluster, name: string, options: { readonly patienceMs?: number } = {}) {
     assertArgument('new Queue', 'cluster', clusterSchema, cluster);
     assertArgument('new Queue', 'name', queueName, name);
@@ -42,7 +42,7 @@ export class Queue<Data = unknown> {
     this.#door = doorTo(cluster, options);
   }
 
-  /** Resolves when the job is on a majority's disks. */
+  /** Adds a job. Resolves once a majority of the servers has it on disk. */
   async add(type: string, data: Data, options: JobOptions = {}): Promise<AddedJob> {
     assertRequestFields('Queue.add', 'data', jsonValueSchema, data);
     assertRequestFields('Queue.add', 'options', jobOptionsSchema, options ?? {});
@@ -50,7 +50,7 @@ export class Queue<Data = unknown> {
     return added as AddedJob;
   }
 
-  /** All of them or none, up to 10,000. */
+  /** Adds up to 10,000 jobs atomically. */
   async addBulk(jobs: readonly NewJobOfQueue<Data>[]): Promise<readonly AddedJob[]> {
     assertRequestFields('Queue.addBulk', 'jobs', bulkJobsSchema, jobs);
     return await this.#add(jobs);
@@ -68,7 +68,7 @@ export class Queue<Data = unknown> {
     );
   }
 
-  /** All about a job, as `GET /v1/jobs/{id}` tells it; undefined when there is none. */
+  /** Returns the job as `GET /v1/jobs/{id}` does, or undefined if it does not exist. */
   async get(id: string): Promise<JobBody | undefined> {
     assertJobId('Queue.get', id);
     return await this.#door.get(id, { waitMs: 0, limitMs: Number.POSITIVE_INFINITY });
@@ -86,24 +86,24 @@ export class Queue<Data = unknown> {
       const leftMs = Math.max(0, Math.ceil(endsAt - performance.now()));
       const limits = { waitMs: Math.min(longPollMaxMs, leftMs), limitMs: leftMs + finalReadMaxMs };
       const job = await this.#door.get(id, limits);
-      if (job === undefined) throw new Error(`there is no job ${JSON.stringify(id)} any more`);
+      if (job === undefined) throw new Error(`job ${JSON.stringify(id)} does not exist`);
       if (isAtRest({ state: job.state as JobState }) || performance.now() >= endsAt) return job;
     }
   }
 
-  /** Its worker hears of it within a second, and its token is void at once. */
+  /** Cancels a job. Its token is invalid immediately, and its worker notices within a second. */
   async cancel(id: string): Promise<void> {
     assertJobId('Queue.cancel', id);
     await this.#door.steer(id, 'cancel');
   }
 
-  /** Begins anew with one that came to nothing. */
+  /** Requeues a job that ended without success. */
   async retry(id: string): Promise<void> {
     assertJobId('Queue.retry', id);
     await this.#door.steer(id, 'retry');
   }
 
-  /** It waits no longer. */
+  /** Makes a delayed job ready to run now. */
   async promote(id: string): Promise<void> {
     assertJobId('Queue.promote', id);
     await this.#door.steer(id, 'promote');
@@ -117,13 +117,13 @@ export class Queue<Data = unknown> {
     return this.configure({ paused: false });
   }
 
-  /** Settings of the queue in the whole cluster: see docs/http.md. */
+  /** Updates the queue's cluster-wide settings. See docs/guides/jobs.md. */
   async configure(settings: WrittenSettings): Promise<void> {
     assertQueueSettings(settings);
     await this.#door.configure(this.name, settings);
   }
 
-  /** How many jobs are in each state, and its settings. */
+  /** Returns the queue's settings and the number of jobs in each state. */
   describe(): Promise<QueueBody> {
     return this.#door.queue(this.name);
   }

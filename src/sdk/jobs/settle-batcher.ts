@@ -8,7 +8,7 @@ type Saying = {
   readonly reject: (error: unknown) => void;
 };
 
-/** What workers say in the same moment goes in one request. */
+/** Batches the settle requests of one event-loop iteration into one backend call. */
 export class WordsTogether {
   readonly #door: JobDoor;
   #sayings: Saying[] = [];
@@ -17,7 +17,7 @@ export class WordsTogether {
     this.#door = door;
   }
 
-  /** Resolves with the answer to this word; rejects when nobody could answer. */
+  /** Queues a request and resolves with its result. Rejects if the backend call fails. */
   say(said: Said): Promise<Settled> {
     return new Promise((resolve, reject) => {
       this.#sayings.push({ said, resolve, reject });
@@ -38,7 +38,7 @@ export class WordsTogether {
       const answers = await this.#door.settle(sayings.map(({ said }) => said));
       for (const [at, { resolve }] of sayings.entries()) resolve(answers[at] as Settled);
     } catch (error) {
-      // One of them may be wrong: the others are not refused with it.
+      // Retry individually, so that one invalid request does not fail the others.
       if (sayings.length === 1) sayings[0]?.reject(error);
       else await Promise.all(sayings.map(saying => this.#sendSome([saying])));
     }

@@ -13,12 +13,12 @@ const wording = {
   code: 'wrongShape',
   placeOf: (path: string) => `"${path}" of the worker`,
   noun: 'option',
-  hint: 'docs/coming-from-bullmq.md has all options.',
+  hint: 'See docs/reference/sdk.md for the worker options.',
 } as const;
 
 /**
- * What somebody wants of a worker. Throws a RequestProblem with one sentence: at the cluster it
- * would come to light much later, and again and again.
+ * Throws a RequestProblem if a worker option is invalid. Otherwise the mistake would only show up
+ * later, as an error on every claim.
  */
 export function checkWish(wish: {
   readonly queues: string | readonly string[];

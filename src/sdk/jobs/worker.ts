@@ -28,23 +28,23 @@ import { waitAtMost } from './time-limit.ts';
 import { checkWish } from './worker-options.ts';
 
 export type HandlerContext = {
-  /** Raised when the job is cancelled, lost, or takes too long; the reason is a JobEnded. */
+  /** Aborts with a JobEnded if the job is cancelled, lost or timed out, or the worker closes. */
   readonly signal: AbortSignal;
-  /** Tells how far it is: anything that fits into 4 KiB of JSON. */
+  /** Reports progress: any JSON value of up to 4 KiB. */
   readonly progress: (value: unknown) => Promise<void>;
 };
-/** What it returns is the result of the job; when it throws, the attempt has failed. */
+/** Processes a job. The return value becomes the job's result; throwing fails the attempt. */
 export type Handler<Data, Result> = (
   job: Job<Data>,
   context: HandlerContext,
 ) => Promise<Result> | Result;
 
 export type WorkerOptions = {
-  /** Jobs at a time. */
+  /** Maximum number of jobs processed at the same time, from 1 to 100,000. Defaults to 1. */
   readonly concurrency?: number;
-  /** As it stands in lists and attempts. */
+  /** Name shown in worker lists and in a job's attempts. Defaults to `hostname/pid`. */
   readonly name?: string;
-  /** Instead of what the jobs say. */
+  /** Lease duration in milliseconds for claimed jobs. Defaults to each job's own `leaseMs`. */
   readonly leaseMs?: number;
   /**
    * Milliseconds a handler has to return after its job timed out, was cancelled or was lost. The
@@ -55,14 +55,14 @@ export type WorkerOptions = {
 };
 
 type Events<Data, Result> = {
-  /** The result is accepted. */
+  /** The cluster has committed the job's result. */
   completed: [job: Job<Data>, result: Result];
   failed: [job: Job<Data>, error: Error];
-  /** It ended otherwise: cancelled, lost, out of time. */
+  /** The attempt was aborted: the job was cancelled, lost or timed out, or the worker closed. */
   ended: [job: Job<Data>, reason: JobEnded];
   /** A handler ignored its abort signal and its slot was freed. `ended` follows. */
   stuck: [job: Job<Data>, reason: JobEnded];
-  /** The event loop stood still for so long: no handler went on meanwhile. */
+  /** The event loop was blocked for `ms` milliseconds while jobs were running. */
   blocked: [ms: number];
   /** A request, the lease renewal thread or a listener failed. The worker keeps running. */
   error: [error: Error];
@@ -76,21 +76,21 @@ type Running = {
 
 const claimWaitMs = 30_000;
 const retryMs = 500;
-/** A handler that was told to end has so long before somebody else may get its job. */
+/** Time that a handler aborted by `close` has to return before its job is released. */
 const lastWordMs = 2000;
 /** After the grace period, `close` waits this long for handlers and for its last requests. */
 const shutdownMaxMs = lastWordMs + 3000;
 const defaultAbortGraceMs = 5000;
 const interruptedMessage = 'the worker closed while the job was running; maxAttempts is 1';
 /**
- * Results that may wait for their acceptance, beside as many as there are jobs at a time. The next
- * jobs need not wait for them; but a cluster that is slow must not get more and more of them.
+ * Backpressure limit: the worker keeps claiming while results await their commit, but stops when
+ * they exceed `concurrency` by this number.
  */
 const unsettledMax = 50;
 
 /**
- * Works on the jobs of one queue or several, of which the first that has something comes first. It
- * begins at once, and goes on until it is closed.
+ * Processes jobs from one or more queues, preferring queues that are listed earlier. The worker
+ * starts when it is constructed and runs until it is closed.
  */
 export class Worker<Data = unknown, Result = unknown> extends EventEmitter<Events<Data, Result>> {
   readonly name: string;
@@ -103,14 +103,14 @@ export class Worker<Data = unknown, Result = unknown> extends EventEmitter<Event
   readonly #words: WordsTogether;
   readonly #heartbeats: Heartbeats;
   readonly #standstill: StandstillWatch;
-  /** By token, until their results are accepted. */
+  /** Claimed jobs by token. A job stays here until its result is committed. */
   readonly #running = new Map<number, Running>();
-  /** Handlers that run. */
+  /** Number of running handlers. */
   #busy = 0;
   readonly #closing = new AbortController();
   /** Cancels the requests that are still in flight when `close` returns. */
   readonly #closed = new AbortController();
-  /** Tells when there is room for a job, and when one is over. */
+  /** Emits `free` when a handler returns or a job is settled. */
   readonly #places = new EventEmitter();
   readonly #claiming: Promise<void>;
   #told: string | undefined;
@@ -242,7 +242,7 @@ export class Worker<Data = unknown, Result = unknown> extends EventEmitter<Event
     const { timeout_ms: timeoutMs } = body;
     const { signal } = ending;
     let timer =
-      // No process works on one job for 24 days.
+      // A timeout beyond the timer limit (about 24 days) is not enforced locally.
       timeoutMs === null || timeoutMs > timerMaxMs
         ? undefined
         : setTimeout(() => ending.abort(new JobEnded('timedOut')), timeoutMs);
@@ -273,7 +273,7 @@ export class Worker<Data = unknown, Result = unknown> extends EventEmitter<Event
     }
   }
 
-  /** Says it until somebody has heard it, or the job is no longer ours. */
+  /** Reports the outcome, retrying until the cluster responds or the job is lost. */
   async #settle(outcome: HandlerOutcome<Result>, running: Running, job: Job<Data>): Promise<void> {
     const { body, ending } = running;
     const said = { id: body.id, token: body.token, ...outcome.request };
@@ -297,7 +297,7 @@ export class Worker<Data = unknown, Result = unknown> extends EventEmitter<Event
     return undefined;
   }
 
-  /** Undefined when the cluster has not answered; an error when it could not be said at all. */
+  /** Returns an Error if the request is invalid, and undefined if it can be retried. */
   async #say(said: Said): Promise<Settled | Error | undefined> {
     try {
       return await this.#words.say(said);
@@ -327,7 +327,7 @@ export class Worker<Data = unknown, Result = unknown> extends EventEmitter<Event
     );
   }
 
-  /** The same again is told once, until something has gone well. */
+  /** Reports an error. Repeats of the same message are suppressed until a claim succeeds. */
   #tellError(thrown: unknown): void {
     const { error, request } = fromThrown(thrown);
     if (request.error === this.#told) return;
@@ -339,7 +339,7 @@ export class Worker<Data = unknown, Result = unknown> extends EventEmitter<Event
   #tellStandstill(ms: number): void {
     if (this.#running.size === 0) return;
     const isHeard = this.emit('blocked', ms);
-    const text = `worker ${this.name}: the event loop stood still for ${(ms / 1000).toFixed(1)} s`;
+    const text = `worker ${this.name}: the event loop was blocked for ${(ms / 1000).toFixed(1)} s`;
     if (!isHeard) process.emitWarning(text);
   }
 }
