@@ -6,13 +6,13 @@ import { nameMaxBytes } from '../../machines/services/unit.ts';
 
 const nameRule = `expected a name of letters, digits, "-", "_" and ".", of at most ${nameMaxBytes}`;
 
-/** Of deployments, services, networks and volumes: one that engines, hosts and paths can have. */
+/** A deployment, service, network or volume name, safe as a container, host or file name. */
 export const composeName = z
   .string({ error: nameRule })
   .regex(/^[A-Za-z0-9][\w.-]*$/, { error: nameRule })
   .max(nameMaxBytes, { error: nameRule });
 
-/** They decide which program runs, or what runs in it. */
+/** Environment variables that change which program runs or which code it loads. */
 export const decidingNames = /^(?:PATH|NODE_OPTIONS|BASH_ENV|ENV|LD_.*|DYLD_.*)$/;
 
 const pathError = 'expected an absolute path without ".."';
@@ -22,7 +22,7 @@ export const absolutePath = z
     error: pathError,
   });
 
-/** Whoever reaches them rules the server; a folder above them holds them. */
+/** Container engine sockets. Mounting one, or a parent directory, gives control of the server. */
 const enginePaths = [
   '/var/run/docker.sock',
   '/run/docker.sock',
