@@ -2,7 +2,7 @@
 import { createProgram } from './program.ts';
 import { fail } from './support/fail.ts';
 
-// Nobody reads the terminal any more; the log file and the work go on.
+// Keep running, and keep writing the log file, if the terminal or pipe is closed.
 for (const stream of [process.stdout, process.stderr]) stream.on('error', () => undefined);
 
 await createProgram().parseAsync().catch(fail);

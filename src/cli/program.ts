@@ -16,11 +16,11 @@ import { addToolCommands } from './tools/commands.ts';
  */
 export function createProgram(): Command {
   const program = new Command('gossip-raft')
-    .description('a replicated log that gossips, and the client server in front of it')
+    .description('Run and manage a Raft cluster with a key-value store, job queues and services.')
     .version(
-      `${version} (commands up to level ${knownLevel})`,
+      `${version} (feature level ${knownLevel})`,
       '-V, --version',
-      'tell the version, and which commands of the log it knows',
+      'print the version and the highest supported feature level',
     )
     .configureOutput({ outputError: (text, write) => write(sentenceOf(text)) })
     .hook('preAction', checkPlatform)
@@ -35,7 +35,7 @@ export function createProgram(): Command {
   return program;
 }
 
-/** What commander says, as one sentence like all others. */
+/** Reformats a commander error as one line, like all other CLI errors. */
 function sentenceOf(text: string): string {
   const lines = text.trim().split('\n');
   const [first = '', ...more] = lines.map(line => line.replace(/^error: /, '').replace(/\.$/, ''));

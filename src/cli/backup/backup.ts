@@ -14,10 +14,10 @@ import { nodeFileSystem } from '../../storage/fs/file-system.ts';
 import { partPath, writeBackup } from '../../storage/snapshot/backup-file.ts';
 import { commandTimeoutMs } from '../support/with-client.ts';
 
-/** `gossip-raft backup FILE`: everything that the cluster holds, as of now, in one file. */
+/** `gossip-raft backup FILE`: writes a point-in-time backup of the cluster to one file. */
 export async function backup(file: string, options: { readonly config: string }): Promise<void> {
   const path = resolve(file);
-  if (existsSync(path)) throw new StartupError(`${path} is there already; name another file`);
+  if (existsSync(path)) throw new StartupError(`${path} already exists; choose another file name`);
   const configuration = loadConfiguration(resolve(options.config));
   const { clusterName } = configuration;
   const directory = new ServerDirectory(clusterName, serversOf(configuration));
@@ -46,7 +46,7 @@ export async function backup(file: string, options: { readonly config: string })
   }
 }
 
-/** A file of which a part is missing is of no use to anybody. */
+/** Deletes the partial backup file and exits on SIGINT or SIGTERM. */
 function leaveNothingWhenStopped(path: string): void {
   for (const signal of ['SIGINT', 'SIGTERM'] as const) {
     process.once(signal, () => {
@@ -70,9 +70,9 @@ async function* withProgress(
 function asStartupError(error: unknown, path: string): unknown {
   if (error instanceof ClusterError) return new StartupError(error.message);
   if (error instanceof BrokenBackup) {
-    return new StartupError(`the backup is not whole: ${error.message}; no backup was made`);
+    return new StartupError(`the backup is incomplete: ${error.message}; no backup was made`);
   }
   const { code } = error as NodeJS.ErrnoException;
   if (typeof code !== 'string') return error;
-  return new StartupError(`${path} cannot be written (${code}); choose another place`);
+  return new StartupError(`${path} cannot be written (${code}); choose another path`);
 }

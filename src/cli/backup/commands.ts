@@ -6,8 +6,8 @@ import { configOption, dataOption } from '../support/options.ts';
 export function addBackupCommands(program: Command): void {
   program
     .command('backup')
-    .description('write everything that the cluster holds into one file')
-    .argument('<file>', 'the file; it must not be there yet')
+    .description('write a backup of a running cluster to a file')
+    .argument('<file>', 'backup file to create; must not exist')
     .addOption(configOption())
     .action(async (file: string, options) => {
       const { backup } = await import('./backup.ts');
@@ -16,33 +16,33 @@ export function addBackupCommands(program: Command): void {
 
   program
     .command('restore')
-    .description('make new data directories from a backup, before the servers are started')
-    .argument('[file]', 'the backup')
+    .description('create the data directories of a new cluster from a backup')
+    .argument('[file]', 'backup file; restore it before starting the servers')
     .option(
       '--from-text <file>',
-      'instead: put what a logs.txt tells of into a running, empty store',
+      'replay a logs.txt into a running, empty cluster instead',
     )
-    .option('--server <name...>', 'only these servers; all of the configuration otherwise')
+    .option('--server <name...>', 'restore only these servers (default: all configured servers)')
     .addOption(configOption())
     .addOption(dataOption())
     .action(async (file: string | undefined, options) => {
       if (options.fromText !== undefined) {
-        if (file !== undefined) throw new StartupError('name a backup or --from-text, not both');
+        if (file !== undefined) throw new StartupError('pass either a backup file or --from-text, not both');
         const { restoreText } = await import('./restore-text.ts');
         await restoreText(options.fromText, options);
         return;
       }
-      if (file === undefined) throw new StartupError('name the backup: gossip-raft restore FILE');
+      if (file === undefined) throw new StartupError('missing backup file; usage: gossip-raft restore FILE');
       const { restoreBackup } = await import('./restore-backup.ts');
       await restoreBackup(file, options);
     });
 
   program
     .command('recover')
-    .description('make a new cluster out of one data directory, when a majority is lost for good')
-    .argument('<directory>', 'the data directory of a server, such as data/n2')
-    .option('--dry-run', 'say what is there and what may be lost, and change nothing')
-    .option('--yes', 'ask nothing')
+    .description('create a new cluster from one data directory after a permanent loss of quorum')
+    .argument('<directory>', 'data directory of a stopped server, such as data/n2')
+    .option('--dry-run', 'report the contents and possible data loss without changing anything')
+    .option('--yes', 'skip the confirmation prompt')
     .addOption(configOption())
     .action(async (directory: string, options) => {
       const { recover } = await import('./recover.ts');
@@ -51,9 +51,9 @@ export function addBackupCommands(program: Command): void {
 
   program
     .command('export')
-    .description('write what a data directory holds as lines of JSON, without a cluster')
-    .argument('<directory>', 'the data directory of a server, such as data/n2')
-    .argument('<file>', 'the file; it must not be there yet')
+    .description('export the keys and journal entries of a data directory as JSON Lines')
+    .argument('<directory>', 'data directory of a stopped server, such as data/n2')
+    .argument('<file>', 'output file to create; must not exist')
     .action(async (directory: string, file: string) => {
       const { exportDirectory } = await import('./export-directory.ts');
       await exportDirectory(directory, file);

@@ -15,18 +15,18 @@ import { isDatabaseFile, isStateFile } from '../../storage/fs/owned-files.ts';
 import { createDataDirectory, openDataDirectory } from '../../storage/metadata/data-directory.ts';
 import { keepFetched, writeSnapshot } from '../../storage/snapshot/snapshot-file.ts';
 
-/** What an old cluster held, for the data directory of a new one. */
+/** State of an old cluster, to be written into a data directory of a new cluster. */
 export type DirectoryContent = {
-  /** Of the old cluster: the new one begins far beyond it. */
+  /** Last log position of the old cluster. The new log starts at a much higher index. */
   readonly position: Position;
   readonly state: ReplicatedState;
-  /** Read anew for each directory: they need not fit into memory. */
+  /** Streams the journal batches. Called once per directory, as they may not fit in memory. */
   batches(): AsyncIterable<ArchivedBatch>;
-  /** Tells it from any other content: servers found a cluster only with those of the same one. */
+  /** Identifies this content. Only servers with the same origin bootstrap a cluster together. */
   readonly origin: string;
   /**
-   * A cluster that is founded already, in which the directory has its place; without it, the
-   * listed servers found one at their start.
+   * Returns a membership that includes this directory. If omitted, the configured servers bootstrap
+   * the cluster when they start.
    */
   readonly configOf?: (directoryId: DirectoryId) => Config;
 };
@@ -34,9 +34,8 @@ export type DirectoryContent = {
 type Owner = { readonly clusterName: string; readonly nodeId: string };
 
 /**
- * Makes the data directory of a server in a new cluster. Its log begins where the old cluster's
- * cannot come, so that no revision, fencing token or session id is given out twice. It is whole, or
- * it is not there.
+ * Atomically creates the data directory of a server in a new cluster. The log starts at an index
+ * that the old cluster cannot reach, so no revision, fencing token or session ID is reused.
  */
 export async function makeDirectory(
   path: string,
@@ -66,8 +65,7 @@ export function assertNoServerState(path: string): void {
   );
   if (found === undefined) return;
   throw new StartupError(
-    `${path} holds something already (a server may run in it): ${found}; restore into a new ` +
-      "place with --data-dir, or remove the server's files first",
+    `${path} already contains server data (${found}) and may be in use; pass another ` + `--data-dir, or remove the server's files first`,
   );
 }
 
@@ -81,9 +79,9 @@ export async function replaceState(
   content: DirectoryContent,
 ): Promise<string | undefined> {
   const position = { ...content.position, index: floorBeyond(content.position.index) as LogIndex };
-  // Beyond that its servers would refuse each other's messages.
+  // Servers reject messages with an index above `countMax`, so the new log needs headroom.
   if (floorBeyond(position.index) > countMax) {
-    throw new StartupError('the log has been restored too often: its numbers would not suffice');
+    throw new StartupError('this data has been restored too many times: log indexes would overflow');
   }
   try {
     return await installState(nodeFileSystem, path, staging =>
@@ -117,7 +115,7 @@ async function fill(
     const header = { clusterName, clusterId: config?.clusterId, position, origin, commandLevel };
     const records = captureState(raised);
     const saved = await writeSnapshot(nodeFileSystem, path, header, records);
-    // The log begins behind it.
+    // Install it like a snapshot from a peer, so that the log starts after it.
     if (saved !== undefined) await keepFetched(nodeFileSystem, path, saved.path, position);
     opened.metadata.persistVote(position.term, undefined);
     if (config !== undefined) opened.metadata.persistConfig(config);

@@ -17,13 +17,13 @@ import {
 } from './inspect-directory.ts';
 
 /**
- * `gossip-raft export DIRECTORY FILE`: what a data directory holds, as lines of JSON, without a
- * cluster and without changing anything; of a damaged one, as much as can be read.
+ * `gossip-raft export DIRECTORY FILE`: writes the keys and journal entries of a data directory as
+ * JSON Lines. Runs offline and read-only. From a corrupt directory it exports all readable data.
  */
 export async function exportDirectory(directory: string, file: string): Promise<void> {
   const [path, target] = [resolve(directory), resolve(file)];
   demandDataDirectory(path);
-  if (existsSync(target)) throw new StartupError(`${target} is there already; name another file`);
+  if (existsSync(target)) throw new StartupError(`${target} already exists; choose another file name`);
   const lock = lockDirectoryForReading(path);
   await writeExport(path, target).finally(() => lock.release());
 }
@@ -41,11 +41,11 @@ async function writeExport(path: string, target: string): Promise<void> {
     rmSync(part, { force: true });
     throw error;
   }
-  const text = `${counts.keys} keys and ${counts.objects} objects`;
+  const text = `${counts.keys} keys and ${counts.objects} journal entries`;
   process.stdout.write(`${target}: ${text}, as of log entry ${survey.position.index}\n`);
   if (missing.length === 0) return;
   const list = missing.map(one => `\n  - ${one}`).join('');
-  throw new StartupError(`the directory is damaged, and the file is not whole:${list}`);
+  throw new StartupError(`the data directory is corrupt, so the export is incomplete:${list}`);
 }
 
 type Counts = { keys: number; objects: number };
@@ -77,15 +77,15 @@ async function* linesOf(survey: Survey, missing: string[], counts: Counts): Asyn
   }
   for await (const found of objectsOf(survey)) {
     if (found.type === 'gap') {
-      missing.push(`objects ${found.from} to ${found.to} are missing: ${found.why}`);
+      missing.push(`journal entries ${found.from} to ${found.to} are missing: ${found.why}`);
       yield line({ type: 'missing', from: found.from, to: found.to });
       continue;
     }
     const { firstSeq, term, data } = found.batch;
     for (const [place, object] of readStoredBatch(data).entries()) {
       counts.objects += 1;
-      // As text, so that numbers that no double can hold survive.
-      // Line breaks in valid JSON are whitespace, and would split the record.
+      // Copy the JSON unparsed, to preserve numbers that do not fit in a double. Line breaks in
+      // valid JSON are whitespace, and would split the record.
       const text = Buffer.from(object)
         .toString()
         .replace(/[\r\n]/g, ' ');
@@ -97,7 +97,7 @@ async function* linesOf(survey: Survey, missing: string[], counts: Counts): Asyn
 
 const line = (value: object): string => `${JSON.stringify(value)}\n`;
 
-/** Bytes that are no UTF-8 are given in Base64, under another name. */
+/** Returns the value under `name`, or in Base64 under `<name>_base64` if it is not UTF-8. */
 function textOf(name: string, value: ByteString): object {
   const bytes = bytesOf(value);
   const text = bytes.toString('utf8');

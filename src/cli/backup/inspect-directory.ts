@@ -27,43 +27,43 @@ import { directoryIdIn, firstIndexOf } from '../../storage/log/segment.ts';
 import { DurableJsonAdapter } from '../../storage/metadata/metadata.ts';
 import type { MetadataDocument } from '../../storage/metadata/metadata-document.ts';
 
-/** What a data directory holds, read without changing anything, as far as it can be read. */
+/** The readable contents of a data directory, and the problems found while reading it. */
 export type Survey = {
-  /** Undefined when it is lost or damaged. */
+  /** Undefined if metadata.json is missing or corrupt. */
   readonly metadata: MetadataDocument | undefined;
   readonly snapshot: Position;
-  /** The entries of the log that can be used; undefined when there are none. */
+  /** Range of usable log entries, or undefined if there are none. */
   readonly log: { readonly firstIndex: number; readonly lastIndex: number } | undefined;
-  /** All entries up to here are in the state. */
+  /** Position of the last entry applied to the state. */
   readonly position: Position;
   readonly sources: JournalSources;
   readonly archive: JournalArchive;
-  /** What is missing or damaged, one sentence each. */
+  /** One message for each missing or corrupt part. */
   readonly problems: readonly string[];
 };
 
-/** Posted objects, or where and why some cannot be read. */
+/** A batch of journal entries, or a range of unreadable entries with the reason. */
 export type ReadableObjects =
   | { readonly type: 'batch'; readonly batch: ArchivedBatch }
   | { readonly type: 'gap'; readonly from: number; readonly to: number; readonly why: string };
 
 const fileSystem = readOnly(nodeFileSystem);
 
-/** Throws a StartupError when that is no folder in which a server has left anything. */
+/** Throws a StartupError unless `path` is a directory that contains server data. */
 export function demandDataDirectory(path: string): void {
   const stat = statSync(path, { throwIfNoEntry: false });
-  if (stat === undefined) throw new StartupError(`there is no directory ${path}`);
+  if (stat === undefined) throw new StartupError(`directory ${path} does not exist`);
   if (!stat.isDirectory()) {
-    throw new StartupError(`${path} is no directory; name the data directory of a server`);
+    throw new StartupError(`${path} is not a directory; pass the data directory of a server`);
   }
   const isOurs = (name: string): boolean => isStateFile(name) || isPendingInstall(name);
   if (fileSystem.list(path).some(isOurs)) return;
   throw new StartupError(
-    `${path} holds nothing of a server; name the data directory of one, like data/n0`,
+    `${path} contains no server data; pass a data directory such as data/n0`,
   );
 }
 
-/** Reads a directory in which no server runs; the log is read into memory. */
+/** Reads the data directory of a stopped server without modifying it. Loads the entire log. */
 export async function surveyDirectory(directory: string): Promise<Survey> {
   if (fileSystem.list(directory).some(isPendingInstall)) {
     throw new StartupError(
@@ -80,8 +80,8 @@ export async function surveyDirectory(directory: string): Promise<Survey> {
   const store = { archiveFloor: metadata?.archiveFloor, update: () => undefined };
   const archive = await JournalArchive.open(fileSystem, directory, store);
   if (metadata === undefined && (archive.firstSeq ?? 1) > 1) {
-    const before = `the objects before ${archive.firstSeq} are in no file`;
-    problems.push(`${before}; whether a retention rule has dropped them, metadata.json would tell`);
+    const before = `journal entries before ${archive.firstSeq} are missing`;
+    problems.push(`${before}; without metadata.json it is unknown whether retention dropped them`);
   }
   const log = {
     firstIndex: (tail?.firstIndex ?? state.appliedIndex + 1) as LogIndex,
@@ -90,7 +90,7 @@ export async function surveyDirectory(directory: string): Promise<Survey> {
   const sources = { state, log, archive, timers: processTimers };
   await findOldPlaces(sources);
   const last = applyAll(loaded, entries, problems);
-  // Whoever reads it from here on is of this version.
+  // Callers expect the current state format, even if an older release wrote the directory.
   upgrade(state);
   return {
     metadata,
@@ -107,7 +107,7 @@ function readMetadata(directory: string, problems: string[]): MetadataDocument |
   try {
     const document = new DurableJsonAdapter(join(directory, 'metadata.json'), fileSystem).read();
     if (document !== null) return document;
-    problems.push('metadata.json is not there: whose directory it is, is not known');
+    problems.push('metadata.json is missing, so the server and cluster are unknown');
   } catch (error) {
     if (!(error instanceof StartupError)) throw error;
     problems.push(error.message);
@@ -115,7 +115,7 @@ function readMetadata(directory: string, problems: string[]): MetadataDocument |
   return undefined;
 }
 
-/** The part of the log that can be used; undefined when the snapshot takes its place. */
+/** Returns the usable part of the log, or undefined if the snapshot supersedes the log. */
 async function readLog(
   directory: string,
   metadata: MetadataDocument | undefined,
@@ -133,13 +133,13 @@ async function readLog(
   const files = await readAndClose(options, metadata);
   const { tail, runs, segments, damage } = files;
   if (damage !== undefined) {
-    problems.push(`${damage.path}: ${damage.why}; what lies behind it in the log is not used`);
+    problems.push(`${damage.path}: ${damage.why}; later log entries are ignored`);
   }
   if (metadata?.isRecovering === true) {
-    problems.push('the server had lost a part of its log before, and did not hold it again yet');
+    problems.push('the server had lost part of its log and had not finished recovering it');
   }
   if (metadata?.isOutdated === true) {
-    problems.push('the directory was put back from an older copy: what came after it is not there');
+    problems.push('the directory was rolled back to an older copy; later writes are missing');
   }
   const firstIndex = segments[0]?.firstIndex as LogIndex | undefined;
   const lastIndex = tail.lastIndex as LogIndex;
@@ -158,7 +158,7 @@ async function readAndClose(
   }
 }
 
-/** As its files say, when metadata.json does not. */
+/** Reads the directory ID from a log segment, for use when metadata.json is unreadable. */
 async function idOfLog(directory: string): Promise<string> {
   const name = fileSystem.list(directory).find(one => firstIndexOf(one) !== undefined);
   if (name === undefined) return '';
@@ -166,7 +166,7 @@ async function idOfLog(directory: string): Promise<string> {
   return directoryIdIn(file).finally(() => file.close());
 }
 
-/** Applies all entries behind the snapshot; returns the place of the last one. */
+/** Applies the entries after the snapshot and returns the position of the last usable entry. */
 function applyAll(
   { state }: LoadedState,
   entries: readonly Entry[],
@@ -176,14 +176,14 @@ function applyAll(
   for (const entry of entries) {
     if (entry.index > state.appliedIndex + 1) {
       const missing = `${state.appliedIndex + 1} to ${entry.index - 1}`;
-      problems.push(`the entries ${missing} are in no file; what follows them is not used`);
+      problems.push(`log entries ${missing} are missing; later log entries are ignored`);
       return last;
     }
     try {
       if (entry.index > state.appliedIndex) applyEntry(state, entry);
     } catch (error) {
       if (!(error instanceof UnreadableEntry)) throw error;
-      problems.push(`${error.message}; what follows it is not used`);
+      problems.push(`${error.message}; later log entries are ignored`);
       return last;
     }
     last = { term: entry.term, index: entry.index };
@@ -191,11 +191,11 @@ function applyAll(
   return last;
 }
 
-/** Number of the last object that is anywhere in the directory. */
+/** Returns the highest journal sequence number in the directory. */
 export const lastSeqOf = ({ sources, archive }: Survey): number =>
   Math.max(journalOf(sources.state).lastSeq, archive.lastSeq);
 
-/** Everything that was posted, in order, with what cannot be read in its place. */
+/** Yields all journal batches in order, with a gap in place of each unreadable range. */
 export async function* objectsOf(survey: Survey): AsyncGenerator<ReadableObjects> {
   const { sources, archive } = survey;
   const lastSeq = lastSeqOf(survey);
@@ -221,10 +221,10 @@ export async function* objectsOf(survey: Survey): AsyncGenerator<ReadableObjects
   }
 }
 
-/** The newest term that the directory knows of. */
+/** Returns the highest term recorded in the directory. */
 export const termOf = ({ metadata, position }: Survey): Term =>
   Math.max(metadata?.term ?? 0, position.term) as Term;
 
-/** Who belonged to the cluster, as far as the directory knows. */
+/** Returns the member IDs of the last membership stored in the directory. */
 export const membersOf = ({ metadata }: Survey): readonly string[] =>
   metadata?.config?.members.map(({ id }) => id) ?? [];

@@ -26,8 +26,8 @@ import {
 type Options = { readonly config: string; readonly dryRun?: boolean; readonly yes?: boolean };
 
 /**
- * `gossip-raft recover DIRECTORY`: makes a new cluster out of what one server of an old one held,
- * for when a majority of the old one is lost for good. The old state is kept in a subdirectory.
+ * `gossip-raft recover DIRECTORY`: creates a single-server cluster from one data directory after a
+ * permanent loss of quorum. The previous state is kept in a subdirectory.
  */
 export async function recover(directory: string, options: Options): Promise<void> {
   const path = resolve(directory);
@@ -62,42 +62,40 @@ async function recoverLocked(path: string, options: Options): Promise<void> {
   const content = contentOf(survey, { clusterId, nodeId, address });
   const kept = await replaceState(path, { clusterName, nodeId }, content);
   print(`${path} is now the only server of a new cluster (${clusterId})`);
-  print(`what was there is in ${kept}`);
+  print(`the previous state was moved to ${kept}`);
 }
 
 function print(text: string): void {
   process.stdout.write(`${text}\n`);
 }
 
-/** What is there, and what may be lost. */
+/** Formats a report of the directory's contents and the risks of recovering from it. */
 async function describe(survey: Survey, nodeId: string, path: string): Promise<string> {
   const { metadata, snapshot, log, position, sources, problems } = survey;
   const figures = figuresOf(sources.state);
   const [keys, locks] = ['keys', 'locks'].map(name => figureIn(figures, 'keys', name));
   const others = membersOf(survey).filter(id => id !== nodeId);
   const name = metadata?.clusterName ?? 'unknown';
-  const id = metadata?.config?.clusterId ?? 'no identity';
+  const id = metadata?.config?.clusterId ?? 'no cluster ID';
   const entries = log === undefined ? 'none' : `${log.firstIndex} to ${log.lastIndex}`;
   const certainIndex = Math.max(snapshot.index, metadata?.committed?.index ?? 0);
   const certain = certainIndex === 0 ? 'nothing' : `entries up to ${certainIndex}`;
   const tail =
     position.index > certainIndex
-      ? `entries ${certainIndex + 1} to ${position.index} count as committed from now on: ` +
-        'the newest of them may not have been, and who was told "outcome unknown" finds them done'
-      : 'nothing is taken as committed that is not known to be';
+      ? `entries ${certainIndex + 1} to ${position.index} will be treated as committed ` + 'although the newest may not have been, so writes with an unknown outcome may take ' + 'effect'
+      : 'no uncommitted entries will be applied';
   return [
     `${path}: server ${nodeId} of the cluster "${name}" (${id}), term ${termOf(survey)}`,
     `  known to be committed  ${certain} (by snapshot and metadata.json)`,
     `  log                    entries ${entries}`,
     `  last entry             ${position.index} of term ${position.term}`,
     `  keys, locks            ${keys}, ${locks}`,
-    `  posted objects         ${await objectsText(survey)}`,
+    `  journal entries        ${await objectsText(survey)}`,
     `  other members          ${others.join(', ') || 'unknown'}`,
-    'what a new cluster that is made of it may lack or have too much:',
-    `  - what the others have committed behind entry ${position.index} without this server: ` +
-      'whether there is any, nobody can know without them',
+    'consequences of creating a new cluster from this directory:',
+    `  - any writes that the other servers committed after entry ${position.index} are lost; ` + 'only those servers can show whether there are any',
     `  - ${tail}`,
-    '  - sessions end, and watchers are told that the past is forgotten',
+    '  - client sessions end, and watches fail because their history is compacted',
     ...problems.map(problem => `  - ${problem}`),
   ].join('\n');
 }
@@ -116,17 +114,16 @@ async function demandContent(survey: Survey, path: string): Promise<void> {
   const { position, metadata } = survey;
   if (metadata?.isDeparted === true) {
     throw new StartupError(
-      `${path} is of a server that has left its cluster: the others go on without it`,
+      `cannot recover from ${path}: its server was removed from the cluster; use the ` + 'directory of a current member',
     );
   }
   if (position.index === 0) {
-    throw new StartupError(`${path} holds nothing of which a cluster could be made`);
+    throw new StartupError(`cannot recover from ${path}: it has no usable snapshot or log entries`);
   }
   for await (const found of objectsOf(survey)) {
     if (found.type === 'batch') continue;
     throw new StartupError(
-      `the posted objects ${found.from} to ${found.to} cannot be read in ${path}, and a cluster ` +
-        'has no gaps: use another directory, or take out what is left with "gossip-raft export"',
+      `journal entries ${found.from} to ${found.to} cannot be read in ${path}, and the ` + 'journal must have no gaps; use another directory, or save the readable data with ' + '"gossip-raft export"',
     );
   }
 }
@@ -134,28 +131,27 @@ async function demandContent(survey: Survey, path: string): Promise<void> {
 function addressIn({ nodes, path }: LoadedConfiguration, nodeId: string): string {
   const node = nodes[nodeId];
   if (node !== undefined) return addressText(node);
-  throw new StartupError(`${path} does not list ${nodeId}: name a file with its address, --config`);
+  throw new StartupError(`${path} does not list ${nodeId}; pass a file with its address using --config`);
 }
 
 async function demandConsent(isGiven: boolean, path: string): Promise<void> {
   if (isGiven) return;
   if (process.stdin.isTTY !== true) {
-    throw new StartupError('nobody is there to be asked: nothing was done; say --yes to go on');
+    throw new StartupError('cannot ask for confirmation: stdin is not a terminal. Nothing was changed. Pass --yes ' + 'to continue.');
   }
   const terminal = createInterface({ input: process.stdin, output: process.stdout });
   const question =
-    'No other server of the old cluster may ever be started again with its old directory.\n' +
-    `Make a new cluster out of ${path}? [y/N] `;
+    'Never restart another server of the old cluster with its old data directory.\n' + `Create a new cluster from ${path}? [y/N] `;
   const answer = await terminal.question(question).finally(() => terminal.close());
-  if (!/^y(es)?$/i.test(answer.trim())) throw new StartupError('nothing was done');
+  if (!/^y(es)?$/i.test(answer.trim())) throw new StartupError('recovery cancelled; nothing was changed');
 }
 
 function contentOf(
   survey: Survey,
   founder: { readonly clusterId: ClusterId; readonly nodeId: string; readonly address: string },
 ): DirectoryContent {
-  // Beyond every term of the old cluster that is known here; others do not matter, its messages
-  // bear another identity.
+  // Exceed every term recorded here. Higher terms elsewhere in the old cluster are harmless,
+  // because its messages carry a different cluster ID.
   const term = (termOf(survey) + 1) as Term;
   const { clusterId, nodeId, address } = founder;
   return {

@@ -21,17 +21,17 @@ import {
 type Options = {
   readonly config: string;
   readonly dataDir?: string;
-  /** Only these; all of the configuration when none is named. */
+  /** Names of the servers to restore. Defaults to all configured servers. */
   readonly server?: readonly string[];
 };
 
 /**
- * `gossip-raft restore FILE`: makes the data directories of a new cluster that holds what the file
- * holds. The directories must not hold a server's state; other files in them are left alone.
+ * `gossip-raft restore FILE`: creates the data directories of a new cluster from a backup. The
+ * directories must not hold a server's state; other files in them are left alone.
  */
 export async function restoreBackup(file: string, options: Options): Promise<void> {
   const path = resolve(file);
-  if (!existsSync(path)) throw new StartupError(`there is no file ${path}`);
+  if (!existsSync(path)) throw new StartupError(`backup file ${path} does not exist`);
   const configuration = loadConfiguration(resolve(options.config));
   const root = options.dataDir === undefined ? configuration.dataRoot : resolve(options.dataDir);
   const names = namesIn(configuration, options.server ?? []);
@@ -41,7 +41,7 @@ export async function restoreBackup(file: string, options: Options): Promise<voi
     { format: '{bar} {percentage}% of {name}, {eta_formatted} left' },
     Presets.shades_classic,
   );
-  // First all of it is checked: a damaged file makes no directory.
+  // The backup is read once per server, plus once up front so that a corrupt file creates nothing.
   const total = statSync(path).size;
   bar.start(total * (1 + names.length), 0, { name: file });
   try {
@@ -55,7 +55,7 @@ export async function restoreBackup(file: string, options: Options): Promise<voi
     }
     bar.stop();
     const entries = Math.max(0, header.lastSeq - header.firstSeq + 1);
-    const text = `${header.keys} keys and ${entries} entries, made at ${header.madeAt}`;
+    const text = `${header.keys} keys and ${entries} entries, backed up at ${header.madeAt}`;
     process.stdout.write(`restored ${names.join(', ')} in ${root}: ${text}\n`);
   } finally {
     bar.stop();
@@ -73,7 +73,7 @@ function namesIn({ nodes, path }: LoadedConfiguration, wanted: readonly string[]
 
 type Whole = { readonly header: BackupHeader; readonly content: DirectoryContent };
 
-/** Reads all of the file, and keeps the state. */
+/** Verifies the entire backup file and loads its state. */
 async function readAll(path: string): Promise<Whole> {
   const builder = new StateBuilder();
   try {
@@ -92,15 +92,15 @@ async function readAll(path: string): Promise<Whole> {
   } catch (error) {
     if (error instanceof MalformedBytes) {
       demandLevel(path, builder.level);
-      const reason = `${path} holds ${error.message}: it is of a newer version, or damaged`;
-      throw new StartupError(`${reason}; nothing was done`);
+      const reason = `${path} is corrupt or was written by a newer version (${error.message})`;
+      throw new StartupError(`${reason}; nothing was changed`);
     }
     if (!(error instanceof DamagedFile)) throw error;
-    throw new StartupError(`${error.message}; nothing was done`);
+    throw new StartupError(`${error.message}; nothing was changed`);
   }
 }
 
-/** What people have put into the machines, by the figures that count it. */
+/** The [machine, metric] pairs that count user data. */
 const contents = [
   ['keys', 'keys'],
   ['leases', 'leases'],
@@ -109,21 +109,23 @@ const contents = [
   ['services', 'deployments'],
 ] as const;
 
-/** A file of another version of the program may be whole, and yet mean nothing to this one. */
+/**
+ * Rejects an empty or inconsistent backup. A file from another version can pass its checksums and
+ * still contain no state that this version can read.
+ */
 function demandContent(
   { position, firstSeq, lastSeq }: BackupHeader,
   { state }: DirectoryContent,
   path: string,
 ): void {
   if (state.appliedIndex !== position.index) {
-    throw new StartupError(`${path} does not hold the state that it names; nothing was done`);
+    throw new StartupError(`the state in ${path} does not match its header; nothing was changed`);
   }
   const figures = figuresOf(state);
   const isEmpty = contents.every(([machine, name]) => figureIn(figures, machine, name) === 0);
   if (isEmpty && lastSeq < firstSeq) {
     throw new StartupError(
-      `${path} holds no key, no job and no entry: there is nothing to restore; ` +
-        'start the servers with empty directories instead',
+      `${path} contains no keys, jobs or journal entries: there is nothing to restore; ` + 'start the servers with empty directories instead',
     );
   }
 }

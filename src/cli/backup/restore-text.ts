@@ -12,17 +12,17 @@ import { withClient } from '../support/with-client.ts';
 import { prepareReplay } from './prepare-replay.ts';
 
 const timeoutMs = 30_000;
-/** Under way at a time; the session keeps them in their order. */
+/** Maximum number of transactions in flight. The client session preserves their order. */
 const inFlightMax = 100;
 
 /**
- * `gossip-raft restore --from-text logs.txt`: makes an empty store what the lines tell of. All
- * lines are read before the first is carried out, so a file with an error changes nothing.
+ * `gossip-raft restore --from-text logs.txt`: replays a text mirror of the log into an empty
+ * cluster. All lines are parsed first, so an invalid file changes nothing.
  */
 export async function restoreText(path: string, options: { config: string }): Promise<void> {
   const commands = readCommands(resolve(path));
   if (commands.length === 0) {
-    throw new StartupError(`${path} tells of nothing that could be restored; name another file`);
+    throw new StartupError(`${path} contains no commands to restore; pass another file`);
   }
   const bar = new SingleBar(
     { format: '{bar} {value}/{total} lines, {eta_formatted} left' },
@@ -44,7 +44,7 @@ export async function restoreText(path: string, options: { config: string }): Pr
     }
     await Promise.all(running);
   }).finally(() => bar.stop());
-  const refused = refusedCount === 0 ? '' : `; ${refusedCount} of them could not be done again`;
+  const refused = refusedCount === 0 ? '' : `; ${refusedCount} of them could not be replayed`;
   process.stdout.write(`restored from ${commands.length} lines of ${path}${refused}\n`);
 }
 
@@ -55,8 +55,7 @@ function readCommands(path: string): Transaction[] {
       if (line.trim() === '') return [];
       if (line.startsWith(`${snapshotWord} `)) {
         throw new StartupError(
-          `line ${place + 1} of ${path} stands for entries that came in a snapshot; use the ` +
-            'records of another server, or a backup',
+          `line ${place + 1} of ${path} marks entries that arrived in a snapshot and are ` + 'not in the file; use the logs.txt of another server, or a backup',
         );
       }
       try {
@@ -75,7 +74,7 @@ function textOf(path: string): string {
   } catch (error) {
     if (error instanceof StartupError) throw error;
     const { code } = error as NodeJS.ErrnoException;
-    throw new StartupError(`${path} cannot be read (${code}); name a logs.txt of a server`);
+    throw new StartupError(`${path} cannot be read (${code}); pass the logs.txt of a server`);
   }
 }
 
@@ -85,7 +84,7 @@ async function requireEmpty(client: ClusterClient): Promise<void> {
   const { lastSeq } = await client.readEntries({ from: 1, limit: 1 }, timeoutMs);
   if (answer.count === 0 && lastSeq === 0) return;
   throw new StartupError(
-    'the store is not empty; restore into a new cluster, so that nothing is mixed or lost',
+    'the store is not empty; restore into a new cluster to avoid overwriting data',
   );
 }
 

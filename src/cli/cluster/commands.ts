@@ -5,15 +5,15 @@ import { configOption, wholeNumber } from '../support/options.ts';
 export function addClusterCommands(program: Command): void {
   program
     .command('leader')
-    .description('who leads')
+    .description('manage cluster leadership')
     .command('transfer')
-    .description('hand the leadership over without a pause')
-    .argument('[to]', 'the server that shall lead; the best one when not given')
+    .description('transfer leadership to another server')
+    .argument('[to]', 'name of the new leader (default: chosen by the current leader)')
     .addOption(configOption())
     .action(async (to: string | undefined, options) => {
       const { commandTimeoutMs, withClient } = await import('../support/with-client.ts');
       await withClient(options, async client => {
-        process.stdout.write(`${await client.transferLeadership(to, commandTimeoutMs)} leads\n`);
+        process.stdout.write(`${await client.transferLeadership(to, commandTimeoutMs)} is the leader\n`);
       });
     });
 
@@ -21,10 +21,10 @@ export function addClusterCommands(program: Command): void {
 
   program
     .command('config')
-    .description('the configuration of a cluster')
+    .description('manage the cluster configuration file')
     .command('import')
-    .description('make one out of the XML files of the servers')
-    .argument('<files...>', 'one for each server, such as config1.xml')
+    .description('convert per-server XML files into one JSON configuration, written to --config')
+    .argument('<files...>', 'XML files, one per server, such as config1.xml')
     .addOption(configOption())
     .action(async (files: readonly string[], options) => {
       const { importConfiguration } = await import('./import-configuration.ts');
@@ -33,10 +33,10 @@ export function addClusterCommands(program: Command): void {
 }
 
 function addMemberCommands(program: Command): void {
-  const member = program.command('member').description('who belongs to the cluster');
+  const member = program.command('member').description('list, add, remove and replace cluster members');
   member
     .command('list')
-    .description('the members, and what is on its way')
+    .description('list members and pending membership changes')
     .addOption(configOption())
     .action(async options => {
       const { listMembers } = await import('./member.ts');
@@ -44,9 +44,9 @@ function addMemberCommands(program: Command): void {
     });
   member
     .command('add')
-    .description('add a server, or tell its new address')
-    .argument('<name>', 'its name')
-    .argument('[address]', 'host:port; that of the configuration when not given')
+    .description('add a server, or change the address of a member')
+    .argument('<name>', 'server name')
+    .argument('[address]', 'host:port (default: the address in the configuration)')
     .addOption(configOption())
     .addOption(waitOption())
     .addOption(timeoutOption())
@@ -56,8 +56,8 @@ function addMemberCommands(program: Command): void {
     });
   member
     .command('remove')
-    .description('remove a server')
-    .argument('<name>', 'its name')
+    .description('remove a server from the cluster')
+    .argument('<name>', 'server name')
     .addOption(configOption())
     .addOption(waitOption())
     .addOption(timeoutOption())
@@ -67,11 +67,11 @@ function addMemberCommands(program: Command): void {
     });
   member
     .command('replace')
-    .description('give a lost data directory up: the server comes back empty, or another one comes')
-    .argument('<name>', 'the server that is replaced')
-    .option('--with <name>', 'another server that takes its place')
-    .option('--address <address>', 'host:port of the other server')
-    .option('--force', 'although the directory that is given up still answers')
+    .description('replace a member with an empty data directory or with another server')
+    .argument('<name>', 'name of the member to replace')
+    .option('--with <name>', 'name of the new server (default: the same server rejoins empty)')
+    .option('--address <address>', 'host:port of the new server (default: from the configuration)')
+    .option('--force', 'proceed even if the member is still running with its data')
     .addOption(configOption())
     .addOption(waitOption())
     .addOption(timeoutOption())
@@ -82,8 +82,8 @@ function addMemberCommands(program: Command): void {
 }
 
 const waitOption = (): Option =>
-  new Option('--no-wait', 'return once the cluster knows, before it is done');
+  new Option('--no-wait', 'return once the change is accepted, without waiting for it to finish');
 const timeoutOption = (): Option =>
-  new Option('--timeout <seconds>', 'give up waiting when nothing has moved for so long')
+  new Option('--timeout <seconds>', 'stop waiting after this many seconds without progress')
     .argParser(wholeNumber(1, 86_400))
     .default(60);

@@ -9,7 +9,7 @@ import {
 import { print } from '../support/print.ts';
 import { readText } from '../support/read-text.ts';
 
-/** `gossip-raft config import FILE…`: one configuration out of the XML files of the servers. */
+/** `gossip-raft config import FILE…`: merges per-server XML files into one JSON configuration. */
 export function importConfiguration(
   files: readonly string[],
   { config }: { readonly config: string },
@@ -25,10 +25,10 @@ export function importConfiguration(
     writeFileSync(path, `${JSON.stringify(joined, null, 2)}\n`, { flag: 'wx' });
   } catch (error) {
     const { code } = error as NodeJS.ErrnoException;
-    const reason = code === 'EEXIST' ? 'it is there already' : `it cannot be written (${code})`;
-    throw new StartupError(`${path}: ${reason}; name another one with --config FILE`);
+    const reason = code === 'EEXIST' ? 'the file already exists' : `the file cannot be written (${code})`;
+    throw new StartupError(`${path}: ${reason}; choose another path with --config FILE`);
   }
   const names = Object.keys(joined.nodes);
   print(`${path}: ${names.length} servers, ${names.join(', ')}`);
-  print(`start one with: gossip-raft server ${names[0]} --config ${config}`);
+  print(`start a server with: gossip-raft server ${names[0]} --config ${config}`);
 }

@@ -14,11 +14,11 @@ const pollMs = 200;
 type ChangeOptions = {
   readonly config: string;
   readonly wait: boolean;
-  /** So many seconds without a move are too long. */
+  /** Seconds without progress after which the command stops waiting. */
   readonly timeout: number;
 };
 
-/** `gossip-raft member list`: who belongs to the cluster, and what is on its way. */
+/** `gossip-raft member list`: prints the members and pending membership changes. */
 export async function listMembers(options: { readonly config: string }): Promise<void> {
   await withClient(options, async client => {
     await client.currentConfig(timeoutMs);
@@ -50,7 +50,10 @@ export const removeMember = (name: string, options: ChangeOptions): Promise<void
     return [{ type: 'remove', id }];
   });
 
-/** `gossip-raft member replace NAME`: by an empty directory, or in one step by another server. */
+/**
+ * `gossip-raft member replace NAME`: lets the member rejoin with an empty data directory, or swaps
+ * it for another server in one request.
+ */
 export async function replaceMember(
   name: string,
   options: ChangeOptions & {
@@ -62,12 +65,11 @@ export async function replaceMember(
   const { with: other, address } = options;
   if (address !== undefined && other === undefined) {
     throw new StartupError(
-      '--address is that of another server: name it with --with NAME; to move a server, use ' +
-        `"gossip-raft member add ${name} ${address}"`,
+      '--address requires --with NAME; to change the address of a member, use ' + `"gossip-raft member add ${name} ${address}"`,
     );
   }
   if (other === name) {
-    throw new StartupError(`${name} cannot take its own place; leave --with ${name} out`);
+    throw new StartupError(`${name} cannot replace itself; omit --with to let it rejoin empty`);
   }
   await change(options, async client => {
     const member = await client.member(name, timeoutMs);
@@ -77,8 +79,7 @@ export async function replaceMember(
     }
     if (options.force !== true && (await client.stillHolds(member))) {
       throw new StartupError(
-        `${name} still answers with the data directory that would be given up, and what is in it ` +
-          `would count no more; stop ${name} first, or say --force`,
+        `${name} is still running with the data directory that would be abandoned; stop ` + `${name} first, or pass --force`,
       );
     }
     const { id, directoryId } = member;
@@ -86,7 +87,7 @@ export async function replaceMember(
   });
 }
 
-/** Without an address, it is the one that the file lists. */
+/** Builds the change that adds or moves a member. `address` defaults to the configured address. */
 function putOf(
   { nodes, path }: LoadedConfiguration,
   id: string,
@@ -98,7 +99,7 @@ function putOf(
   const node = nodes[id];
   const text = address ?? (node === undefined ? undefined : addressText(node));
   if (text === undefined) {
-    throw new StartupError(`${path} lists no server "${id}": name its address, host:port`);
+    throw new StartupError(`${path} lists no server "${id}"; pass its address as host:port`);
   }
   const problem = problemOfAddress(text);
   if (problem !== undefined) throw new StartupError(problem);
@@ -116,14 +117,14 @@ async function change(
   });
 }
 
-/** Tells what is still on its way, until nothing is, or nothing has moved for too long. */
+/** Prints pending membership changes until all complete. Throws if progress stalls. */
 async function showProgress(client: ClusterClient, patienceSeconds: number): Promise<void> {
   let told = '';
   let movedAtMs = performance.now();
   for (;;) {
     const { changes, members, leader } = await viewWithMembers(client);
     if (changes.length === 0 && leader !== undefined) {
-      print(`done: ${members.map(({ id }) => id).join(', ')}; ${leader} leads`);
+      print(`done: ${members.map(({ id }) => id).join(', ')}; ${leader} is the leader`);
       return;
     }
     const text = changes.join('\n');
@@ -131,17 +132,16 @@ async function showProgress(client: ClusterClient, patienceSeconds: number): Pro
     if (text !== told) movedAtMs = performance.now();
     told = text;
     if (performance.now() - movedAtMs > 1000 * patienceSeconds) {
-      const state = changes.join(', ') || 'no server leads';
+      const state = changes.join(', ') || 'there is no leader';
       throw new StartupError(
-        `nothing has moved for ${patienceSeconds} s: ${state}; it stays on its way, ` +
-          'and "gossip-raft member list" shows it',
+        `no progress for ${patienceSeconds} s: ${state}; the change is still pending, ` + 'check it with "gossip-raft member list"',
       );
     }
     await wait(pollMs);
   }
 }
 
-/** During a change there may be nobody to ask for a moment; what is known then is shown. */
+/** Returns the cluster view. Uses the last known membership if no leader responds. */
 async function viewWithMembers(client: ClusterClient): Promise<ClusterView> {
   await client.currentConfig(timeoutMs).catch(() => undefined);
   return viewCluster(client);

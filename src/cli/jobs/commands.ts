@@ -5,23 +5,23 @@ const yearSeconds = 31_536_000;
 const seconds = (flag: string, description: string): Option =>
   new Option(`${flag} <seconds>`, description).argParser(wholeNumber(0, yearSeconds));
 
-/** The words of the command line for jobs, queues, schedules and workers. */
+/** Registers `job`, `queue`, `schedule` and `worker`. */
 export function addJobCommands(program: Command): void {
-  addJob(program.command('job').description('work that somebody wants done'));
-  addQueue(program.command('queue').description('what holds for all jobs of a queue'));
-  addSchedule(program.command('schedule').description('jobs that are made again and again'));
+  addJob(program.command('job').description('add, inspect and manage jobs'));
+  addQueue(program.command('queue').description('list, pause and configure job queues'));
+  addSchedule(program.command('schedule').description('manage schedules for recurring jobs'));
   program
     .command('worker')
-    .description('run a command for each job: its payload on stdin, its result on stdout')
-    .requiredOption('-q, --queue <names...>', 'the first one that has something')
-    .requiredOption('-x, --exec <command>', 'what to run; exit code 0 is done')
+    .description('run a shell command for each job (payload on stdin, result on stdout)')
+    .requiredOption('-q, --queue <names...>', 'queues to claim jobs from, in order of preference')
+    .requiredOption('-x, --exec <command>', 'shell command to run; exit code 0 completes the job')
     .addOption(
-      new Option('-n, --concurrency <count>', 'jobs at a time')
+      new Option('-n, --concurrency <count>', 'maximum number of jobs to run at once')
         .argParser(wholeNumber(1, 1000))
         .default(1),
     )
-    .option('--name <name>', 'as it stands in lists')
-    .addOption(seconds('--grace', 'so long running jobs have when it is stopped').default(30))
+    .option('--name <name>', 'worker name shown in listings (default: hostname/pid)')
+    .addOption(seconds('--grace', 'time that running jobs get to finish on shutdown').default(30))
     .addOption(configOption())
     .action(async options => {
       const { work } = await import('./worker.ts');
@@ -32,25 +32,25 @@ export function addJobCommands(program: Command): void {
 function addJob(job: Command): void {
   job
     .command('add')
-    .description('add a job; prints its id')
-    .argument('<queue>', 'its queue')
-    .argument('[payload]', 'any JSON; from stdin when it is - or left out')
-    .option('-t, --type <type>', 'what kind of work it is')
-    .option('--id <id>', 'a name of your own: the same job again is not added twice')
-    .option('--group <group>', 'groups take turns')
-    .option('--after <ids...>', 'jobs that must be done before')
+    .description('add a job and print its ID')
+    .argument('<queue>', 'queue name')
+    .argument('[payload]', 'JSON payload; read from stdin if omitted or -')
+    .option('-t, --type <type>', 'job type (default: "default")')
+    .option('--id <id>', 'custom job ID, which deduplicates repeated adds (default: generated)')
+    .option('--group <group>', 'fairness group; groups are served round-robin')
+    .option('--after <ids...>', 'IDs of jobs that must complete first')
     .addOption(
-      new Option('--priority <number>', 'the greater ones come first').argParser(
+      new Option('--priority <number>', '0 to 1000, higher runs first (default: the queue setting)').argParser(
         wholeNumber(0, 1000),
       ),
     )
-    .addOption(seconds('--delay', 'it waits so long first'))
-    .option('--at <date>', 'it waits until then, such as 2030-01-31T08:00:00Z')
+    .addOption(seconds('--delay', 'delay before the job becomes ready (default: 0)'))
+    .option('--at <date>', 'time when the job becomes ready, such as 2030-01-31T08:00:00Z')
     .addOption(
-      new Option('--attempts <count>', 'all attempts together').argParser(wholeNumber(1, 1000)),
+      new Option('--attempts <count>', 'maximum attempts, including the first (default: the queue setting, or 3)').argParser(wholeNumber(1, 1000)),
     )
-    .addOption(seconds('--timeout', 'no attempt takes longer'))
-    .option('-w, --wait', 'print what has come of it, once it is at rest')
+    .addOption(seconds('--timeout', 'time limit per attempt (default: the queue setting, or none)'))
+    .option('-w, --wait', 'wait until the job finishes, then print it as JSON')
     .addOption(configOption())
     .action(async (queue: string, payload: string | undefined, options) => {
       const { addJob } = await import('./jobs.ts');
@@ -58,8 +58,8 @@ function addJob(job: Command): void {
     });
   job
     .command('get')
-    .description('all about a job')
-    .argument('<id>', 'its id')
+    .description('print a job as JSON')
+    .argument('<id>', 'job ID')
     .addOption(configOption())
     .action(async (id: string, options) => {
       const { showJob } = await import('./jobs.ts');
@@ -67,11 +67,11 @@ function addJob(job: Command): void {
     });
   job
     .command('list')
-    .description('jobs, one on each line')
-    .option('-q, --queue <queue>', 'only of this queue')
-    .option('-s, --state <state>', 'only those that are ready, dead, …')
-    .option('-t, --type <type>', 'only of this type')
-    .option('--worker <worker>', 'only those that it has')
+    .description('list jobs with their ID, queue, type, state and attempts')
+    .option('-q, --queue <queue>', 'filter by queue')
+    .option('-s, --state <state>', 'filter by state, such as ready or dead')
+    .option('-t, --type <type>', 'filter by job type')
+    .option('--worker <worker>', 'filter by the worker that claimed the job')
     .addOption(configOption())
     .action(async options => {
       const { listJobs } = await import('./jobs.ts');
@@ -81,7 +81,7 @@ function addJob(job: Command): void {
     job
       .command(action)
       .description(description)
-      .argument('<ids...>', 'their ids')
+      .argument('<ids...>', 'job IDs')
       .addOption(configOption())
       .action(async (ids: readonly string[], options) => {
         const { steerJobs } = await import('./jobs.ts');
@@ -91,28 +91,28 @@ function addJob(job: Command): void {
 }
 
 const steerings = {
-  cancel: 'cancel jobs; their workers hear of it',
-  retry: 'begin anew with jobs that came to nothing',
-  promote: 'let jobs wait no longer',
+  cancel: 'cancel jobs and notify their workers',
+  retry: 'requeue jobs that ended without success',
+  promote: 'make delayed jobs ready now',
 };
 
 function addQueue(queue: Command): void {
   queue
     .command('list')
-    .description('queues with their jobs by state')
+    .description('list queues with their job counts by state')
     .addOption(configOption())
     .action(async options => {
       const { listQueues } = await import('./queues.ts');
       await listQueues(options);
     });
   for (const [action, description] of [
-    ['pause', 'hand nothing out any more'],
-    ['resume', 'hand out again'],
+    ['pause', 'stop dispatching the jobs of a queue to workers'],
+    ['resume', 'resume a paused queue'],
   ] as const) {
     queue
       .command(action)
       .description(description)
-      .argument('<queue>', 'its name')
+      .argument('<queue>', 'queue name')
       .addOption(configOption())
       .action(async (name: string, options) => {
         const { setQueue } = await import('./queues.ts');
@@ -121,9 +121,9 @@ function addQueue(queue: Command): void {
   }
   queue
     .command('set')
-    .description('change settings: those of PATCH /v1/queues/{queue}')
-    .argument('<queue>', 'its name')
-    .argument('<settings>', `as JSON, such as '{"concurrency":10}'; null makes one usual again`)
+    .description('change queue settings (same fields as PATCH /v1/queues/{queue})')
+    .argument('<queue>', 'queue name')
+    .argument('<settings>', `JSON, such as '{"concurrency":10}'; null resets a setting`)
     .addOption(configOption())
     .action(async (name: string, settings: string, options) => {
       const { setQueue } = await import('./queues.ts');
@@ -134,9 +134,9 @@ function addQueue(queue: Command): void {
 function addSchedule(schedule: Command): void {
   schedule
     .command('put')
-    .description('make a schedule, or change it')
-    .argument('<id>', 'its name')
-    .argument('<fields>', `those of PUT /v1/schedules/{id}: '{"cron":"0 8 * * *","payload":1}'`)
+    .description('create or update a schedule (same fields as PUT /v1/schedules/{id})')
+    .argument('<id>', 'schedule ID')
+    .argument('<fields>', `JSON, such as '{"cron":"0 8 * * *","payload":1}'`)
     .addOption(configOption())
     .action(async (id: string, fields: string, options) => {
       const { putSchedule } = await import('./schedules.ts');
@@ -144,7 +144,7 @@ function addSchedule(schedule: Command): void {
     });
   schedule
     .command('list')
-    .description('schedules, with their next and last slots')
+    .description('list schedules with their next and last run times')
     .addOption(configOption())
     .action(async options => {
       const { listSchedules } = await import('./schedules.ts');
@@ -152,8 +152,8 @@ function addSchedule(schedule: Command): void {
     });
   schedule
     .command('remove')
-    .description('make no more jobs by it')
-    .argument('<id>', 'its name')
+    .description('remove a schedule and keep the jobs it created')
+    .argument('<id>', 'schedule ID')
     .addOption(configOption())
     .action(async (id: string, options) => {
       const { removeSchedule } = await import('./schedules.ts');

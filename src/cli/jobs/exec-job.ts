@@ -2,7 +2,7 @@ import { spawn } from 'node:child_process';
 import type { Readable } from 'node:stream';
 import { type Job, type JobEnded, UnrecoverableError } from '../../sdk/jobs/job.ts';
 
-/** A command that does not end on SIGTERM is killed then. */
+/** Time between SIGTERM and SIGKILL when a command is aborted. */
 const graceMs = 10_000;
 /** A command keeps its worker slot until SIGKILL has taken effect. */
 export const commandAbortGraceMs = graceMs + 2000;
@@ -18,9 +18,9 @@ export function killRunningCommands(): void {
 }
 
 /**
- * Runs a command for a job: its payload as JSON on stdin, the rest in the environment. Resolves
- * with what it writes to stdout, as JSON or as text; rejects with the end of stderr when its exit
- * code is not 0.
+ * Runs a shell command for a job, with the JSON payload on stdin and job metadata in `JOB_*`
+ * variables. Resolves with stdout, parsed as JSON if possible. Rejects with the end of stderr if
+ * the exit code is not 0.
  */
 export async function runForJob(command: string, job: Job, signal: AbortSignal): Promise<unknown> {
   const env = {
@@ -31,13 +31,13 @@ export async function runForJob(command: string, job: Job, signal: AbortSignal):
     JOB_ATTEMPT: String(job.attempt),
     JOB_TOKEN: String(job.token),
   };
-  // In a group of its own: whatever it starts ends with it.
+  // A separate process group lets one signal reach all descendants of the command.
   const child = spawn(command, { shell: true, env, detached: true });
   const kill = (how: NodeJS.Signals): void => {
     try {
       if (child.pid !== undefined) process.kill(-child.pid, how);
     } catch {
-      // It has ended.
+      // The process group has already exited.
     }
   };
   const forceKill = (): void => {
@@ -47,7 +47,7 @@ export async function runForJob(command: string, job: Job, signal: AbortSignal):
     child.stderr.destroy();
   };
   const end = (): void => {
-    // Somebody else gets the job at once: there is no more time to end by itself.
+    // A closed worker's jobs are reassigned immediately, so there is no time for a graceful exit.
     if ((signal.reason as JobEnded).reason === 'closed') {
       forceKill();
       return;
@@ -60,7 +60,7 @@ export async function runForJob(command: string, job: Job, signal: AbortSignal):
     child.once('error', reject);
     child.once('close', (code, by) => resolve(code === 0 ? undefined : `exit ${code ?? by}`));
   });
-  // Who does not read its payload closes the pipe.
+  // Ignore EPIPE from a command that does not read its payload.
   child.stdin.on('error', () => undefined);
   child.stdin.end(job.dataText);
   runningCommands.add(forceKill);

@@ -35,7 +35,7 @@ type AddOptions = Options & {
   readonly wait?: boolean;
 };
 
-/** `gossip-raft job add QUEUE [PAYLOAD]`: prints its id; with `--wait` what has come of it. */
+/** `gossip-raft job add QUEUE [PAYLOAD]`: prints the job ID, or the finished job with `--wait`. */
 export const addJob = (
   queue: string,
   given: string | undefined,
@@ -48,7 +48,7 @@ export const addJob = (
         : given;
     const payload = jsonOf(text, 'the payload');
     const body = { ...jobOptionsOf(options), queue, type, payload };
-    // The payload keeps its digits.
+    // Use the original JSON text so that large numbers keep their precision.
     const written = Buffer.from(`{"payload":${text}}`);
     const read = (limit: WrittenLimit) => writtenMember(written, 'payload', limit);
     const jobs = newJobsOf([body], () => read, { isOne: true });
@@ -87,7 +87,7 @@ function jobOptionsOf({
   };
 }
 
-/** `gossip-raft job get ID`: all about it, as JSON. */
+/** `gossip-raft job get ID`: prints the job as JSON. */
 export const showJob = (id: string, options: Options): Promise<void> =>
   withClient(options, async client => print(await textOfJob(client, id)));
 
@@ -98,11 +98,11 @@ type ListOptions = Options & {
   readonly worker?: string;
 };
 
-/** `gossip-raft job list`: id, queue, type, state and attempt of each. */
+/** `gossip-raft job list`: prints the ID, queue, type, state and attempt count of each job. */
 export const listJobs = ({ queue, state, type, worker, ...options }: ListOptions): Promise<void> =>
   withClient(options, async client => {
     if (state !== undefined && !(jobStates as readonly string[]).includes(state)) {
-      throw new StartupError(`there is no state "${state}", only ${jobStates.join(', ')}`);
+      throw new StartupError(`unknown job state "${state}"; expected one of ${jobStates.join(', ')}`);
     }
     const asked = { queue, state: state as JobState | undefined, type, worker, limit: pageLimit };
     for (let from: JobPlace | undefined = { line: 0, place: 0 }; from !== undefined; ) {
@@ -121,7 +121,7 @@ export const listJobs = ({ queue, state, type, worker, ...options }: ListOptions
     }
   });
 
-/** `gossip-raft job cancel|retry|promote ID...`: one after the other. */
+/** `gossip-raft job cancel|retry|promote ID...`: applies the action to each job in order. */
 export const steerJobs = (
   action: 'cancel' | 'retry' | 'promote',
   ids: readonly string[],

@@ -5,7 +5,7 @@ import { commandTimeoutMs, withClient } from '../support/with-client.ts';
 
 type Options = { readonly config: string };
 
-/** `gossip-raft queue list`: each queue with its jobs by state. */
+/** `gossip-raft queue list`: prints each queue with its job counts by state. */
 export const listQueues = (options: Options): Promise<void> =>
   withClient(options, async client => {
     const demand = { consistency: 'lease' } as const;
@@ -18,11 +18,11 @@ export const listQueues = (options: Options): Promise<void> =>
     }
   });
 
-/** `gossip-raft queue set QUEUE SETTINGS`: prints what holds from now on. */
+/** `gossip-raft queue set QUEUE SETTINGS`: updates the queue and prints the resulting settings. */
 export const setQueue = (name: string, settings: string, options: Options): Promise<void> =>
   withClient(options, async client => {
     const queue = new Queue(client, name, { patienceMs: commandTimeoutMs });
-    await queue.configure(jsonOf(settings, 'what shall be set') as WrittenSettings);
+    await queue.configure(jsonOf(settings, 'the settings argument') as WrittenSettings);
     const { jobs: _, oldest_ready_at: __, ...told } = await queue.describe();
     queue.close();
     print(JSON.stringify(told, undefined, 2));

@@ -13,7 +13,7 @@ type Options = { readonly config: string };
 const pageLimit = 1000;
 const byLease = { consistency: 'lease' } as const;
 
-/** `gossip-raft schedule put ID FIELDS`: prints when it comes next. */
+/** `gossip-raft schedule put ID FIELDS`: creates or updates a schedule and prints its next run. */
 export const putSchedule = (id: string, fields: string, options: Options): Promise<void> =>
   withClient(options, async client => {
     const body = shapedBy(scheduleShape, jsonOf(fields, 'the schedule'));
@@ -22,7 +22,7 @@ export const putSchedule = (id: string, fields: string, options: Options): Promi
     if (answer.found !== undefined) print(lineOf(answer.found));
   });
 
-/** `gossip-raft schedule list`: each with its next slot, and the last one with its job. */
+/** `gossip-raft schedule list`: prints each schedule with its next run, last run and last job. */
 export const listSchedules = (options: Options): Promise<void> =>
   withClient(options, async client => {
     for (let start: string | undefined, isFirst = true; isFirst || start !== undefined; ) {
@@ -39,7 +39,7 @@ export const listSchedules = (options: Options): Promise<void> =>
     }
   });
 
-/** `gossip-raft schedule remove ID`: jobs that it has made stay. */
+/** `gossip-raft schedule remove ID`: removes the schedule but not the jobs it created. */
 export const removeSchedule = (id: string, options: Options): Promise<void> =>
   withClient(options, async client => {
     const { wasThere } = await done(client, { op: 'schedules.remove', id });

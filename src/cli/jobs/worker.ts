@@ -9,7 +9,7 @@ import { commandAbortGraceMs, killRunningCommands, runForJob } from './exec-job.
 
 const msPerSecond = 1000;
 
-/** `gossip-raft worker --queue NAME --exec COMMAND`: works until it is told to stop. */
+/** `gossip-raft worker --queue NAME --exec COMMAND`: processes jobs until a signal stops it. */
 export async function work(options: {
   readonly queue: readonly string[];
   readonly exec: string;
@@ -44,9 +44,9 @@ export async function work(options: {
   );
   worker.on('ended', ({ id }, { message }) => say(`${id}: ${message}`));
   worker.on('error', ({ message }) => say(message));
-  say(`${worker.name} waits for jobs of ${queue.join(', ')}`);
+  say(`${worker.name} is waiting for jobs from ${queue.join(', ')}`);
   stopOnSignal(async () => {
-    say('takes no more jobs');
+    say('shutting down: no longer claiming jobs');
     await worker.close({ graceMs: msPerSecond * grace });
     client.close();
   });

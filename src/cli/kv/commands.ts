@@ -5,9 +5,9 @@ import { configOption, wholeNumber } from '../support/options.ts';
 export function addKvCommands(program: Command): void {
   program
     .command('kv')
-    .description('read and write keys; without a command, at a prompt; kv HELP explains them all')
-    .argument('[words...]', 'one command, such as SET greeting "hello world"')
-    // Those of the commands, which have them at the prompt, too.
+    .description('read and write keys; "kv HELP" lists the commands')
+    .argument('[words...]', 'command, such as SET greeting "hello world" (default: open a prompt)')
+    // Each kv command parses its own flags, so that they also work at the prompt.
     .allowUnknownOption()
     .addOption(configOption())
     .action(async (words: string[], options) => {
@@ -17,17 +17,17 @@ export function addKvCommands(program: Command): void {
 
   program
     .command('lock')
-    .description('run a command while a lock is held; its token is in LOCK_TOKEN')
-    .argument('<name>', 'the name of the lock')
-    .argument('<command...>', 'what to run, behind --')
+    .description('run a command while holding a lock, with the fencing token in LOCK_TOKEN')
+    .argument('<name>', 'lock name')
+    .argument('<command...>', 'command and arguments, after --')
     .addOption(configOption())
     .addOption(
-      new Option('--ttl <seconds>', 'a holder that is silent for so long has lost it')
+      new Option('--ttl <seconds>', 'time after which the lock expires unless it is renewed')
         .argParser(wholeNumber(1, 86_400))
         .default(10),
     )
     .addOption(
-      new Option('--wait <seconds>', 'wait in line for so long')
+      new Option('--wait <seconds>', 'maximum time to wait for the lock')
         .argParser(wholeNumber(0, 86_400))
         .default(0),
     )
@@ -40,13 +40,13 @@ export function addKvCommands(program: Command): void {
 }
 
 function addLeaseCommands(program: Command): void {
-  const lease = program.command('lease').description('what keys and locks hang on');
+  const lease = program.command('lease').description('grant, inspect and revoke leases');
   lease
     .command('grant')
-    .description('grant a lease; prints its number')
+    .description('grant a lease and print its ID')
     .argument(
       '<seconds>',
-      'it ends when it is not kept alive for so long',
+      'time to live (TTL) in seconds',
       wholeNumber(1, 31_536_000),
     )
     .addOption(configOption())
@@ -56,9 +56,9 @@ function addLeaseCommands(program: Command): void {
     });
   lease
     .command('keep-alive')
-    .description('keep leases alive until it is interrupted, or one of them is over')
-    .argument('<leases...>', 'their numbers', leaseNumbers)
-    .option('--once', 'once, and no longer')
+    .description('renew leases until interrupted or until one of them ends')
+    .argument('<leases...>', 'lease IDs', leaseNumbers)
+    .option('--once', 'renew once and exit')
     .addOption(configOption())
     .action(async (leases: readonly number[], options) => {
       const { keepLeases } = await import('./lease.ts');
@@ -66,8 +66,8 @@ function addLeaseCommands(program: Command): void {
     });
   lease
     .command('show')
-    .description('what a lease has left, and the keys and locks that hang on it')
-    .argument('<lease>', 'its number', wholeNumber(1))
+    .description('show the remaining time of a lease and its attached keys and locks')
+    .argument('<lease>', 'lease ID', wholeNumber(1))
     .addOption(configOption())
     .action(async (number: number, options) => {
       const { showLease } = await import('./lease.ts');
@@ -75,7 +75,7 @@ function addLeaseCommands(program: Command): void {
     });
   lease
     .command('list')
-    .description('all leases that are alive')
+    .description('list active leases')
     .addOption(configOption())
     .action(async options => {
       const { listLeases } = await import('./lease.ts');
@@ -83,8 +83,8 @@ function addLeaseCommands(program: Command): void {
     });
   lease
     .command('revoke')
-    .description('end leases, with what hangs on them; prints how many were not over yet')
-    .argument('<leases...>', 'their numbers', leaseNumbers)
+    .description('revoke leases, delete their keys and locks, and print the number revoked')
+    .argument('<leases...>', 'lease IDs', leaseNumbers)
     .addOption(configOption())
     .action(async (leases: readonly number[], options) => {
       const { revokeLeases } = await import('./lease.ts');

@@ -2,14 +2,14 @@ import type { ClusterClient } from '../../client/cluster-client.ts';
 import { timerMaxMs } from '../../common/types.ts';
 import { keepLeasesAlive } from '../../gateway/kv/keep-alive.ts';
 
-/** The clock here may be slow, and that of the leader fast, by 10 % each. */
+/** Fraction of the TTL to rely on: this clock may run 10% slow and the leader's 10% fast. */
 const trustedShare = 0.8;
 const intervalMaxMs = 3_600_000;
 
 /**
- * Keeps a lease alive until the returned function is called; or until it is over, or might be, for
- * all that the cluster has said: that is told once. It is told in time, not at the next renewal:
- * somebody else may go on with what hung on the lease from then on.
+ * Renews a lease until the returned function is called. Calls `onLost` once if the lease has ended
+ * or may have expired. That call comes at the deadline, not at the next renewal, because another
+ * client can acquire the lease's locks from then on.
  */
 export function keepAlive(
   client: ClusterClient,
@@ -44,7 +44,7 @@ export function keepAlive(
   };
   trustSince(performance.now());
   const timer = setInterval(renew, intervalMs);
-  // How much of its time has gone already is not known here.
+  // Renew immediately, because an unknown part of the TTL has already elapsed.
   renew().catch(() => undefined);
   return stop;
 }

@@ -11,7 +11,7 @@ type KvCommand = {
 
 const msPerSecond = 1000;
 
-/** A command with its flags, which are looked for before it runs. */
+/** Defines a command whose flags and argument count are validated before it runs. */
 function command<const Kinds extends FlagKinds>(fields: {
   readonly usage: string;
   readonly help: string;
@@ -21,7 +21,7 @@ function command<const Kinds extends FlagKinds>(fields: {
 }): KvCommand {
   const { usage, help, words: count, flags: kinds } = fields;
   const run = (keys: TextKeys, given: readonly string[]): Promise<string> => {
-    // What takes no flags takes words as they are: a value may look like one.
+    // A command without flags takes its arguments verbatim, even if they start with `--`.
     const isBare = Object.keys(kinds).length === 0;
     const { words, flags } = isBare
       ? { words: given, flags: {} as Flags<Kinds> }
@@ -37,10 +37,10 @@ function command<const Kinds extends FlagKinds>(fields: {
 const rangeFlags = { prefix: 'text', start: 'text', end: 'text' } as const;
 type RangeFlags = Flags<typeof rangeFlags>;
 
-/** What is meant by a prefix, or a start and an end; all keys only for those who say so. */
+/** Converts `--prefix`, or `--start` and `--end`, to a key range. */
 function choiceOf({ prefix, start, end }: RangeFlags): KeyRangeChoice {
   if (prefix !== undefined && (start !== undefined || end !== undefined)) {
-    throw new WrongUsage('--prefix is given beside --start or --end, which say the same');
+    throw new WrongUsage('--prefix cannot be combined with --start or --end');
   }
   return prefix === undefined ? { start, end } : { prefix };
 }
@@ -69,12 +69,12 @@ const listFlags = {
 const kvCommands: Readonly<Record<string, KvCommand>> = {
   SET: command({
     usage: 'SET key value [--ttl SECONDS | --lease NUMBER] [--prev]',
-    help: 'puts a value under a key; with --prev tells what was there',
+    help: 'set the value of a key; --prev prints the previous value',
     words: { min: 2, max: 2 },
     flags: { ttl: 'seconds', lease: 'number', prev: 'boolean' },
     async run(keys, [key = '', value = ''], { ttl, lease, prev = false }) {
       if (ttl !== undefined && lease !== undefined) {
-        throw new WrongUsage('--ttl is given beside --lease: a key hangs on one of them');
+        throw new WrongUsage('--ttl cannot be combined with --lease');
       }
       const ttlMs = ttl === undefined ? undefined : Math.max(1, Math.round(msPerSecond * ttl));
       const before = await keys.set(key, value, { ttlMs, lease, prev });
@@ -83,20 +83,20 @@ const kvCommands: Readonly<Record<string, KvCommand>> = {
   }),
   GET: command({
     usage: 'GET key [--revision NUMBER]',
-    help: 'tells the value; nothing when there is none',
+    help: 'print the value of a key, or an empty line if the key does not exist',
     words: { min: 1, max: 1 },
     flags: { revision: 'number' },
     run: async (keys, [key = ''], { revision }) => (await keys.get(key, { revision })) ?? '',
   }),
   DEL: command({
     usage: 'DEL key | DEL --prefix PREFIX | DEL --start KEY --end KEY',
-    help: 'deletes a key, or a range of them; tells how many there were',
+    help: 'delete a key or a range and print the number of keys deleted',
     words: { min: 0, max: 1 },
     flags: rangeFlags,
     async run(keys, [key], flags) {
       const range = choiceOf(flags);
       if (key !== undefined) {
-        if (Object.keys(flags).length > 0) throw new WrongUsage('name a key or a range, not both');
+        if (Object.keys(flags).length > 0) throw new WrongUsage('DEL takes a key or a range, not both');
         return (await keys.delete(key)) ? '1' : '0';
       }
       const isWhole = range.start !== undefined && range.end !== undefined;
@@ -108,35 +108,35 @@ const kvCommands: Readonly<Record<string, KvCommand>> = {
   }),
   KEYS: command({
     usage: 'KEYS [prefix]',
-    help: 'lists the keys with a prefix, or all',
+    help: 'list the keys that start with a prefix (default: all keys)',
     words: { min: 0, max: 1 },
     flags: {},
     run: async (keys, [prefix = '']) => (await keys.list(prefix)).map(formatKey).join('\n'),
   }),
   LIST: command({
     usage: 'LIST [--prefix PREFIX | --start KEY --end KEY] [flags]',
-    help: 'lists keys and values; see below',
+    help: 'list keys and values; see the flags below',
     words: { min: 0, max: 0 },
     flags: listFlags,
     run: (keys, _, flags) => list(keys, flags),
   }),
   INCR: command({
     usage: 'INCR key [by]',
-    help: 'adds to a whole number, and tells the sum',
+    help: 'increment an integer value (by 1 by default) and print the result',
     words: { min: 1, max: 2 },
     flags: {},
     async run(keys, [key = '', by = '1']) {
-      if (!/^-?\d{1,15}$/.test(by)) throw new WrongUsage('INCR adds a whole number');
+      if (!/^-?\d{1,15}$/.test(by)) throw new WrongUsage('the INCR amount must be an integer of at most 15 digits');
       return await keys.add(key, Number(by));
     },
   }),
   COMPACT: command({
     usage: 'COMPACT revision',
-    help: 'forgets what only revisions before that one show; tells the oldest that is left',
+    help: 'discard history before a revision and print the oldest remaining revision',
     words: { min: 1, max: 1 },
     flags: {},
     async run(keys, [revision = '']) {
-      if (!/^[1-9]\d{0,14}$/.test(revision)) throw new WrongUsage('COMPACT takes a revision');
+      if (!/^[1-9]\d{0,14}$/.test(revision)) throw new WrongUsage('the COMPACT revision must be a positive integer');
       return String(await keys.compact(Number(revision)));
     },
   }),
@@ -145,7 +145,7 @@ const kvCommands: Readonly<Record<string, KvCommand>> = {
 /** A key alone on its line needs quotes only if it contains control characters. */
 const formatKey = (key: string): string => (hasControls(key) ? quoted(key) : key);
 
-/** Keys and values as `SET` takes them. */
+/** Lists keys and values, quoted so that each line is valid input for `SET`. */
 async function list(keys: TextKeys, flags: Flags<typeof listFlags>): Promise<string> {
   const isBare = flags['keys-only'] ?? false;
   const { items, count, isMore } = await keys.read({
@@ -164,7 +164,7 @@ async function list(keys: TextKeys, flags: Flags<typeof listFlags>): Promise<str
   });
   if (flags['count-only']) return String(count);
   if (isMore && items.length < (flags.limit ?? count)) {
-    throw new WrongUsage('there are more than can be sorted into one answer: lower the --limit');
+    throw new WrongUsage('too many keys to sort in one response; pass a lower --limit');
   }
   return items
     .map(({ key, value }) => (isBare ? formatKey(key) : `${quoted(key)} ${quoted(value ?? '')}`))
@@ -182,10 +182,10 @@ export const kvHelp = (): string =>
     `  flags of LIST: ${Object.keys(listFlags)
       .map(name => `--${name}`)
       .join(' ')}`,
-    '  quotes hold blanks: SET greeting "hello world"',
+    '  quote arguments that contain spaces: SET greeting "hello world"',
   ].join('\n');
 
-/** Runs the command that the words make, and returns what it prints. */
+/** Runs one kv command, given as its name and arguments, and returns the output. */
 export async function runKvCommand(
   keys: TextKeys,
   [name = '', ...words]: readonly string[],
@@ -194,7 +194,7 @@ export async function runKvCommand(
   const named = kvCommands[name.toUpperCase()];
   if (named === undefined) {
     const known = Object.keys(kvCommands).join(', ');
-    throw new WrongUsage(`there is no command "${name}", only ${known}; HELP explains them`);
+    throw new WrongUsage(`unknown command "${name}"; expected one of ${known}, HELP`);
   }
   return await named.run(keys, words);
 }

@@ -1,12 +1,12 @@
 import { parseArgs } from 'node:util';
 import { suggestion } from '../../common/errors/did-you-mean.ts';
 
-/** A line that is no command; the message tells how it should look. */
+/** An invalid kv command line. The message describes the correct usage. */
 export class WrongUsage extends Error {
   override readonly name = 'WrongUsage';
 }
 
-/** What stands behind a flag: nothing, a text, a whole number from 1, seconds, or one of these. */
+/** Value type of a flag. `number` is a positive integer; an array lists the allowed values. */
 type FlagKind = 'boolean' | 'text' | 'number' | 'seconds' | readonly string[];
 export type FlagKinds = Readonly<Record<string, FlagKind>>;
 export type Flags<Kinds extends FlagKinds> = {
@@ -20,8 +20,8 @@ export type Flags<Kinds extends FlagKinds> = {
 };
 
 /**
- * The words of a command without its flags, and these: `--limit 5` or `--limit=5`. Behind `--`
- * nothing is a flag; a value may begin with two dashes, too.
+ * Separates flags (`--limit 5` or `--limit=5`) from positional arguments. Everything after `--` is
+ * positional. A flag's value may start with dashes.
  */
 export function splitFlags<Kinds extends FlagKinds>(
   given: readonly string[],
@@ -61,8 +61,8 @@ function kindOf(name: string, kinds: FlagKinds): FlagKind {
   const kind = Object.hasOwn(kinds, name) ? kinds[name] : undefined;
   if (kind !== undefined) return kind;
   const names = Object.keys(kinds);
-  const known = names.length === 0 ? '' : `, only ${names.map(one => `--${one}`).join(', ')}`;
-  throw new WrongUsage(`there is no --${name} here${known}${suggestion(name, names)}`);
+  const known = names.length === 0 ? '' : `; expected one of ${names.map(one => `--${one}`).join(', ')}`;
+  throw new WrongUsage(`unknown flag --${name}${known}${suggestion(name, names)}`);
 }
 
 function valueFor(name: string, kind: FlagKind, text: string | undefined) {
@@ -74,11 +74,11 @@ function valueFor(name: string, kind: FlagKind, text: string | undefined) {
   if (kind === 'text') return text;
   if (kind === 'number') {
     if (/^[1-9]\d{0,14}$/.test(text)) return Number(text);
-    throw new WrongUsage(`--${name} is "${text}", expected a whole number from 1`);
+    throw new WrongUsage(`--${name} is "${text}", expected a positive integer`);
   }
   if (kind === 'seconds') {
     if (/^\d{1,10}(\.\d+)?$/.test(text) && Number(text) > 0) return Number(text);
-    throw new WrongUsage(`--${name} is "${text}", expected seconds above 0`);
+    throw new WrongUsage(`--${name} is "${text}", expected a positive number of seconds`);
   }
   if (kind.includes(text)) return text;
   throw new WrongUsage(`--${name} is "${text}", expected one of ${kind.join(', ')}`);

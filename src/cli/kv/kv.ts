@@ -11,7 +11,7 @@ import { commandTimeoutMs } from '../support/with-client.ts';
 import { runKvCommand } from './kv-commands.ts';
 import { WrongUsage } from './kv-flags.ts';
 
-/** `gossip-raft kv`: one command, or one after the other at a prompt. */
+/** `gossip-raft kv`: runs the given command, or reads commands from stdin if there is none. */
 export async function kv(words: readonly string[], options: { config: string }): Promise<void> {
   const client = checkedClientOf(loadConfiguration(resolve(options.config)), {
     connectsAtOnce: false,
@@ -51,7 +51,7 @@ async function runLines(keys: TextKeys): Promise<void> {
   lines.close();
 }
 
-/** Prints the answer; or the one sentence that says what is wrong, which is returned. */
+/** Prints the command's output. On an expected error, prints the message and returns the error. */
 async function tellResult(run: () => Promise<string>): Promise<Error | undefined> {
   try {
     const output = await run();

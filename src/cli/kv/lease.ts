@@ -15,10 +15,10 @@ type Options = { readonly config: string };
 
 const msPerSecond = 1000;
 const pageLimit = 1000;
-/** Deadlines are the affair of the leader. */
+/** These reads go to the leader, because only the leader tracks lease deadlines. */
 const byLease = { consistency: 'lease' } as const;
 
-/** `gossip-raft lease grant SECONDS`: prints its number. */
+/** `gossip-raft lease grant SECONDS`: grants a lease and prints its ID. */
 export const grantLease = (seconds: number, options: Options): Promise<void> =>
   withClient(options, async client => {
     const ttlMs = msPerSecond * seconds;
@@ -26,14 +26,14 @@ export const grantLease = (seconds: number, options: Options): Promise<void> =>
     print(String(lease));
   });
 
-/** `gossip-raft lease revoke NUMBER...`: tells how many of them were not over yet. */
+/** `gossip-raft lease revoke ID...`: revokes the leases and prints how many were still active. */
 export const revokeLeases = (leases: readonly number[], options: Options): Promise<void> =>
   withClient(options, async client => {
     const { ended } = await done(client, { op: 'leases.revoke', leases });
     print(String(ended));
   });
 
-/** `gossip-raft lease show NUMBER`: its time, and what hangs on it. */
+/** `gossip-raft lease show ID`: prints the remaining time and the attached keys and locks. */
 export const showLease = (lease: number, options: Options): Promise<void> =>
   withClient(options, async client => {
     const { answer } = await client.query('leases.get', { lease }, byLease, commandTimeoutMs);
@@ -53,7 +53,7 @@ export const showLease = (lease: number, options: Options): Promise<void> =>
     }
   });
 
-/** `gossip-raft lease list`: those that are alive, by number. */
+/** `gossip-raft lease list`: prints the active leases, ordered by ID. */
 export const listLeases = (options: Options): Promise<void> =>
   withClient(options, async client => {
     for (let start: number | undefined = 1; start !== undefined; ) {
@@ -69,7 +69,10 @@ export const listLeases = (options: Options): Promise<void> =>
     }
   });
 
-/** `gossip-raft lease keep-alive NUMBER...`: once; or until it is interrupted, or one is over. */
+/**
+ * `gossip-raft lease keep-alive ID...`: renews the leases until interrupted or until one of them
+ * ends. With `--once`, renews them a single time.
+ */
 export const keepLeases = (
   leases: readonly number[],
   options: Options & { readonly once?: boolean },
@@ -78,7 +81,7 @@ export const keepLeases = (
     const { answer } = await keepLeasesAlive(client, leases, commandTimeoutMs);
     for (const { lease, ttlMs } of answer.leases) {
       if (ttlMs === 0) throw isOver(lease);
-      print(`lease ${lease} has ${secondsOf(ttlMs)} from now on`);
+      print(`lease ${lease} renewed for ${secondsOf(ttlMs)}`);
     }
     if (options.once !== true) await keepAll(client, answer.leases);
   });
@@ -99,7 +102,7 @@ function keepAll(
 }
 
 const isOver = (lease: number): StartupError =>
-  new StartupError(`there is no lease ${lease}: it has ended, and what hung on it is gone`);
+  new StartupError(`lease ${lease} has expired, was revoked or never existed`);
 
 const secondsOf = (ms: number): string => `${ms / msPerSecond} s`;
 

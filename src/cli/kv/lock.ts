@@ -11,32 +11,32 @@ import { keepAlive } from './keep-alive.ts';
 
 type LockOptions = {
   readonly config: string;
-  /** Seconds after which a holder that has fallen silent has lost the lock. */
+  /** Seconds after which the lock expires unless it is renewed. */
   readonly ttl: number;
-  /** Seconds to wait in line. */
+  /** Maximum number of seconds to wait for the lock. */
   readonly wait: number;
 };
 
 const msPerSecond = 1000;
 const signalExitBase = 128;
-/** Whatever does not end by itself when the lock is lost has so long. */
+/** Time between SIGTERM and SIGKILL after the lock is lost. */
 const graceMs = 5000;
 
 /**
- * `gossip-raft lock NAME -- command`: runs the command while the lock is held, and no longer: when
- * the lock is lost, the command is ended. It ends as the command does.
+ * `gossip-raft lock NAME -- command`: runs the command while holding the lock, and terminates it if
+ * the lock is lost. Exits with the command's exit code.
  */
 export const lock = (name: string, words: readonly string[], options: LockOptions): Promise<void> =>
   withClient(options, async client => {
     const ttlMs = msPerSecond * options.ttl;
     const held = await acquire(client, name, { ttlMs, waitMs: msPerSecond * options.wait });
     if (held === undefined) {
-      throw new StartupError(`somebody else holds the lock ${name}; try again later`);
+      throw new StartupError(`lock ${name} is held by another client; try again later or use --wait`);
     }
     try {
       process.exitCode = await runHolding(client, { ...held, ttlMs }, name, words);
     } finally {
-      // Who has lost it has nothing to release.
+      // A failed release is harmless: the lock is already lost or will expire.
       await operate(client, { op: 'keys.release', lock: name, token: held.token }).catch(
         () => undefined,
       );
@@ -54,7 +54,7 @@ async function acquire(
   if (result.type === 'aborted' && result.reason === 'lockHeld') return undefined;
   const [answer] = result.type === 'done' ? result.answers : [];
   if (answer?.op !== 'keys.acquire') {
-    throw new StartupError(`the lock ${name} cannot be taken: ${reasonOf(result)}`);
+    throw new StartupError(`cannot acquire lock ${name}: ${reasonOf(result)}`);
   }
   const { token, lease, revision, ticket = 0 } = answer;
   if (token !== undefined) return { type: 'held', token, lease, revision };
@@ -70,9 +70,9 @@ async function acquire(
 }
 
 const reasonOf = (result: TransactionResult): string =>
-  result.type === 'aborted' ? result.reason : 'the answer is not understood';
+  result.type === 'aborted' ? result.reason : 'unexpected response from the cluster';
 
-/** The exit code of the command, as a shell tells it. */
+/** Runs the command while renewing the lock. Returns its exit code, or 128 + the signal number. */
 async function runHolding(
   client: ClusterClient,
   held: HeldLock & { readonly ttlMs: number },
@@ -89,9 +89,9 @@ async function runHolding(
       resolve(code ?? signalExitBase + (signal === null ? 0 : constants.signals[signal]));
     });
   });
-  // The command hears of them as well, and decides; the lock is released when it has ended.
+  // Forward signals to the command. The lock is released only after the command exits.
   const pass = (signal: NodeJS.Signals): void => {
-    // The terminal has told it already; to many programs a second one means "at once".
+    // A terminal sends SIGINT to the child itself, and a second one force-quits many programs.
     if (signal !== 'SIGINT' || !process.stdin.isTTY) child.kill(signal);
   };
   for (const signal of ['SIGINT', 'SIGTERM', 'SIGHUP'] as const) process.on(signal, pass);
@@ -100,7 +100,7 @@ async function runHolding(
 }
 
 function endAsLost(child: ChildProcess, name: string): void {
-  process.stderr.write(`the lock ${name} is lost: the command is ended\n`);
+  process.stderr.write(`lost lock ${name}; terminating the command\n`);
   child.kill('SIGTERM');
   setTimeout(() => child.kill('SIGKILL'), graceMs).unref();
 }

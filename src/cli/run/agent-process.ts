@@ -5,14 +5,17 @@ import { mainPath } from '../node-command.ts';
 
 const restartAfterMs = 1000;
 const turnMs = 2000;
-/** Turns of ours, and no time: then this process may have stood still, too. */
+/**
+ * Checks without a heartbeat before the agent is killed. Counting checks instead of elapsed time
+ * avoids killing a healthy agent after this process has stalled.
+ */
 const silentTurnsMax = 5;
-/** An agent that has not begun after so many turns never will. */
+/** Checks to wait for the first heartbeat of a new agent. */
 const startTurnsMax = 30;
-/** One that cannot begin will not do so for being asked again and again. */
+/** Limits attempts at a clean shutdown, in case the agent cannot start at all. */
 const closeTurns = 3;
 
-/** The agent that runs the services of a server: a process of its own, which outlives it. */
+/** Supervises the agent: a child process that runs a server's services and can outlive it. */
 export class AgentProcess {
   readonly #node: string;
   readonly #configuration: LoadedConfiguration;
@@ -22,8 +25,8 @@ export class AgentProcess {
   #isStopped = false;
 
   /**
-   * @param configuration what the server has begun with: a file that was edited since could send
-   * the next agent to another folder, where it would find nothing of what runs.
+   * @param configuration The configuration the server started with. Rereading an edited file could
+   * point a restarted agent at another directory, where it would not find the running instances.
    */
   constructor(node: string, configuration: LoadedConfiguration) {
     this.#node = node;
@@ -33,13 +36,13 @@ export class AgentProcess {
 
   #start(): ChildProcess {
     const child = spawn(process.execPath, [mainPath, 'agent', this.#node], {
-      // The channel tells it when this process is gone, however it went.
+      // The IPC channel closes when this process exits for any reason, which notifies the agent.
       stdio: ['ignore', 'inherit', 'inherit', 'ipc'],
       detached: true,
     });
     this.#child = child;
     this.#hasBegun = false;
-    // Who is gone already does not take it; and one that could not be started has no channel.
+    // The send fails if the child has exited, and `send` is undefined if the spawn failed.
     child.send?.(this.#configuration, () => undefined);
     child.once('exit', () => this.#startAgain());
     child.once('error', () => this.#startAgain());
@@ -47,7 +50,7 @@ export class AgentProcess {
     return child;
   }
 
-  /** One that hangs is killed: the next one finds what runs, and looks after it. */
+  /** Kills the agent if it hangs. Its replacement adopts the running instances. */
   #watch(child: ChildProcess): void {
     let silentTurns = silentTurnsMax - startTurnsMax;
     child.on('message', () => {
@@ -69,14 +72,14 @@ export class AgentProcess {
     }, restartAfterMs);
   }
 
-  /** Ends what it runs first. What an agent that has died leaves running, the next one ends. */
+  /** Stops the agent and its instances. A crashed agent is restarted so that it can stop them. */
   async stop(): Promise<void> {
     this.#isStopped = true;
     clearTimeout(this.#restart);
     for (let turn = 0; turn < closeTurns; turn += 1) {
       const child = isOver(this.#child) ? this.#start() : this.#child;
       const exited = once(child, 'exit').catch(() => undefined);
-      // Before it has begun, a signal would end it, and nothing else.
+      // Wait for the first heartbeat: an earlier signal would kill the agent without cleanup.
       const begun = once(child, 'message').catch(() => undefined);
       if (!this.#hasBegun) await Promise.race([begun, exited]);
       child.kill('SIGTERM');

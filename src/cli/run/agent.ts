@@ -29,18 +29,18 @@ const helloEveryMs = 1000;
 const sweepEveryMs = 60 * 60 * 1000;
 const answerMaxMs = 10_000;
 const nanosecondsPerMs = 1e6;
-/** Of the whole machine: the next agent counts by the same clock. */
+/** Machine-wide monotonic time in milliseconds, which stays comparable across agent restarts. */
 const now = (): number => Number(process.hrtime.bigint()) / nanosecondsPerMs;
 
 /**
- * `gossip-raft agent NAME`: runs the services of one server. That one starts it, and says with what
- * configuration it has itself begun.
+ * `gossip-raft agent NAME`: runs the services of one server. The server spawns this command and
+ * sends its configuration over IPC.
  */
 export async function runAgent(name: string): Promise<void> {
   if (process.send === undefined) {
-    throw new StartupError('an agent is started by its server: gossip-raft server NAME');
+    throw new StartupError('the agent cannot be run directly; start its server with: gossip-raft server NAME');
   }
-  // Before anything else: whoever takes services over has to end them, too.
+  // Register this before any await, so that an early exit of the server is not missed.
   let hasServer = true;
   process.once('disconnect', () => {
     hasServer = false;
@@ -56,7 +56,8 @@ export async function runAgent(name: string): Promise<void> {
   };
   greet();
   setInterval(greet, helloEveryMs).unref();
-  // Its server may come back with another agent; what runs ends with the lease.
+  // An orphaned agent keeps its instances until the lease expires, because a restarted server may
+  // bring a new agent that adopts them.
   setInterval(() => {
     if (!hasServer && !agent.isBusy && agent.isOverdue) process.exit(0);
   }, orphanPollMs).unref();
@@ -65,7 +66,7 @@ export async function runAgent(name: string): Promise<void> {
 async function startAgent(node: string, configuration: LoadedConfiguration, folder: string) {
   const { workloads } = configuration;
   if (workloads === undefined) {
-    throw new StartupError('the configuration has no "workloads": servers run no services');
+    throw new StartupError('cannot run services: the configuration has no "workloads" section');
   }
   await takeOver(folder);
   const sampler = new LoadSampler(process.env['LOAD_LEVEL_FILE']);
@@ -122,7 +123,7 @@ async function startAgent(node: string, configuration: LoadedConfiguration, fold
   return { agent, close };
 }
 
-/** What nobody can tell now is asked again in an hour. */
+/** Cleans up the logs of instances that no longer exist. Runs hourly, which retries a failure. */
 export async function sweepOutputs(
   client: Pick<ClusterClient, 'query'>,
   outputs: InstanceOutputs,
@@ -131,11 +132,11 @@ export async function sweepOutputs(
   const all = { node: undefined };
   const byLease = { consistency: 'lease' } as const;
   const known = await client.query('services.instances', all, byLease, answerMaxMs);
-  // What has begun since the log was asked runs all the same.
+  // Also keep the logs of local instances that started after the query.
   outputs.sweep(new Set([...known.answer.instances.map(({ id }) => id), ...agent.instances]));
 }
 
-/** They say in files what they run, and whose output is whose. */
+/** Wraps the drivers so that they record on disk each unit they run and the owner of each log. */
 const telling = <Name>(
   drivers: ReadonlyMap<Name, Driver>,
   outputs: InstanceOutputs,

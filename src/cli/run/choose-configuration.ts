@@ -2,13 +2,13 @@ import { existsSync, writeFileSync } from 'node:fs';
 import { StartupError } from '../../common/errors/startup-error.ts';
 import { nextFreePort } from '../support/next-free-port.ts';
 
-/** Below 32768, where the system takes the ports of outgoing connections from. */
+/** Below the ephemeral port range, which starts at 32768. */
 const firstPort = 17_051;
 const serverCount = 3;
 
 /**
- * Where nobody has written a configuration yet, `gossip-raft dev` writes one: three servers on
- * this machine. The file stays, so that the other commands find them, and people something to edit.
+ * Writes a configuration with three local servers if `path` does not exist. The file is kept so
+ * that other commands can find the cluster and the user can edit it.
  */
 export async function chooseConfiguration(
   path: string,
@@ -27,9 +27,8 @@ export async function chooseConfiguration(
   } catch (error) {
     const { code } = error as NodeJS.ErrnoException;
     throw new StartupError(
-      `the configuration ${path} cannot be written (${code}); name one with --config FILE, ` +
-        'or change to another folder',
+      `the configuration ${path} cannot be written (${code}); pass --config FILE, or run ` + 'from a writable directory',
     );
   }
-  say(`there was no ${path}: it is made, with ${serverCount} servers on this machine`);
+  say(`created ${path} with ${serverCount} servers on this machine`);
 }

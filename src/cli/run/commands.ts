@@ -24,17 +24,17 @@ export function addRunCommands(program: Command): void {
 function addServerCommand(program: Command): void {
   const server = program
     .command('server')
-    .description('start one server')
-    .argument('[name]', 'its name in the configuration, such as n0')
+    .description('start one Raft server')
+    .argument('[name]', 'server name from the configuration, such as n0')
     .addOption(configOption())
     .addOption(dataOption())
     .addOption(formatOption())
     .addOption(recordsOption())
     .addOption(unlistedAddressOption())
-    .option('--sqlite', 'keep raft.db in its folder: the log, the jobs and the queues, for sqlite3')
+    .option('--sqlite', 'mirror the log, jobs and queues to raft.db (SQLite) in the data directory')
     .option(
       '--http <port>',
-      'open an HTTP door for people, too, as the client server is',
+      'also serve the HTTP API on this port (default: off)',
       portNumber,
     )
     .addOption(hostOption())
@@ -49,13 +49,13 @@ function addServerCommand(program: Command): void {
 function addClientCommand(program: Command): void {
   program
     .command('client')
-    .description('start the client server: HTTP in front of the cluster')
-    .argument('[port]', 'its port', portNumber, 8000)
+    .description('start the client server (HTTP gateway)')
+    .argument('[port]', 'HTTP port', portNumber, 8000)
     .addOption(configOption())
     .addOption(formatOption())
     .addOption(hostOption())
     .addOption(allowedHostsOption())
-    // The scripts pass the same flags to both; these mean nothing here.
+    // Accepted and ignored, because scripts pass the same flags to `server` and `client`.
     .addOption(dataOption().hideHelp())
     .addOption(recordsOption().hideHelp())
     .action(async (port: number, options) => {
@@ -67,11 +67,11 @@ function addClientCommand(program: Command): void {
 function addDevCommand(program: Command): void {
   const dev = program
     .command('dev')
-    .description('start all servers of the configuration and the client server, here')
+    .description('start all configured servers and a gateway on this machine')
     .addOption(configOption())
     .addOption(dataOption())
     .addOption(formatOption())
-    .option('-p, --port <port>', 'port of the client server', portNumber, 8000)
+    .option('-p, --port <port>', 'HTTP port of the gateway', portNumber, 8000)
     .action(async (options, command: Command) => {
       const { runLocalCluster } = await import('./dev.ts');
       const isGiven = (name: string): boolean => command.getOptionValueSource(name) !== 'default';
@@ -87,8 +87,8 @@ function addDevCommand(program: Command): void {
 function addInternalCommands(program: Command): void {
   program
     .command('agent', { hidden: true })
-    .description('run the services of a server, which starts it')
-    .argument('<name>', 'the name of that server')
+    .description('run the services of a server (started by the server itself)')
+    .argument('<name>', 'server name')
     .action(async (name: string) => {
       const { runAgent } = await import('./agent.ts');
       await runAgent(name);

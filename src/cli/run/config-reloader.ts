@@ -12,13 +12,13 @@ import type { LoadedConfiguration } from '../../config/load-configuration.ts';
 import { watchConfiguration } from '../../config/watch-configuration.ts';
 
 const attemptMs = 5000;
-/** What had no answer is tried again after a moment; what was refused, when more may be up. */
+/** Retry delays. A change rejected as unsafe waits longer, so that more servers can come up. */
 const pauseMs = 1000;
 const refusedPauseMs = 5000;
 
 type Nodes = LoadedConfiguration['nodes'];
 
-/** What somebody wants who has made the one list out of the other. */
+/** Returns the membership changes that turn the server list `before` into `after`. */
 function differenceOf(before: Nodes, after: Nodes): MemberChange[] {
   const put = Object.entries(after)
     .filter(([id, node]) => {
@@ -34,7 +34,7 @@ function differenceOf(before: Nodes, after: Nodes): MemberChange[] {
   return [...put, ...removed.map(id => ({ type: 'remove' as const, id: id as NodeId }))];
 }
 
-/** What a server reads once, at its start. */
+/** Settings that a server reads only at startup. */
 const readAtStart = [
   'clusterName',
   'dataDirectory',
@@ -45,7 +45,7 @@ const readAtStart = [
   'allowedHosts',
 ] as const;
 
-/** Says what is different now and counts from the next start on; undefined when nothing is. */
+/** Returns a warning about changed settings that need a restart, or undefined if there are none. */
 function ignoredSentence(
   before: LoadedConfiguration,
   after: LoadedConfiguration,
@@ -55,40 +55,40 @@ function ignoredSentence(
   );
   if (fields.length === 0) return undefined;
   const name = fields.includes('clusterName')
-    ? `; a data directory of "${before.clusterName}" will be refused then`
+    ? `; the server will then reject its data directory, which belongs to "${before.clusterName}"`
     : '';
   return (
-    `the configuration file has another ${fields.join(', ')} than at the start of this server, ` +
-    `which counts from its next start on${name}`
+    `the configuration file changed ${fields.join(', ')}, which takes effect after a ` + `restart${name}`
   );
 }
 
-/** What a follower needs of its server. */
+/** The part of a running server that `ConfigReloader` uses. */
 export type FollowedServer = {
   addresses(): readonly ServerAddress[];
   say(level: Level, text: string): void;
-  /** Shows what is still open to whoever asks the server. */
+  /** Publishes the pending membership changes in the server's status. */
   showOpenChanges(sentences: readonly string[]): void;
 };
 
 /**
- * Proposes what changes in the configuration file while the server runs. Only the difference to
- * what this file said before counts: so an old file on one machine takes back nothing that was done
- * elsewhere, and servers that share a file propose the same. What is refused, or has no answer, is
- * proposed again for as long as the file wants it.
+ * Watches the configuration file and proposes edits of its server list as membership changes.
+ *
+ * Only the difference from the file's previous contents is proposed. A stale file on one machine
+ * therefore cannot undo changes made elsewhere, and servers that share a file propose the same
+ * change. A failed proposal is retried until it succeeds or the edit is reverted.
  */
 export class FileFollower {
   readonly #started: LoadedConfiguration;
   readonly #server: FollowedServer;
   readonly #own: OwnHost;
   readonly #unwatch: () => void;
-  /** What the cluster was told last. */
+  /** The server list at startup or at the last accepted proposal. */
   #told: Nodes;
   #wanted: Nodes;
   #isBusy = false;
   #isStopped = false;
   #pause = new AbortController();
-  /** Said last, each: nothing is repeated every time the file is written. */
+  /** The last message logged per topic, so that saving the file again does not repeat it. */
   readonly #said = new Map<string, string>();
 
   constructor(configuration: LoadedConfiguration, server: FollowedServer, own: OwnHost) {
@@ -101,7 +101,7 @@ export class FileFollower {
     this.#unwatch = watchConfiguration(configuration.path, {
       changed: changed => this.#changed(changed),
       invalid: sentence => {
-        this.#sayOnce('invalid', 'warn', `${sentence}; until then the members stay as they are`);
+        this.#sayOnce('invalid', 'warn', `${sentence}; the membership is unchanged until the file is fixed`);
       },
     });
     this.#goOn();
@@ -143,20 +143,20 @@ export class FileFollower {
     this.#server.showOpenChanges([]);
   }
 
-  /** Undefined when the cluster knows of it; otherwise why not, and when to try again. */
+  /** Proposes the changes. Returns undefined if accepted, otherwise the reason and retry delay. */
   async #tell(changes: readonly MemberChange[]): Promise<OpenChange | undefined> {
     const text = changes.map(changeText).join(', ');
     const directory = new ServerDirectory(this.#started.clusterName, this.#server.addresses());
     try {
       await changeMembers(new ServerCalls(directory), changes, attemptMs);
-      this.#server.say('info', `the cluster was told what the configuration wants: ${text}`);
+      this.#server.say('info', `the cluster accepted a membership change from the configuration file: ${text}`);
       return undefined;
     } catch (error) {
       if (!(error instanceof ClusterError)) throw error;
-      const wish = `the configuration file wants ${text}`;
+      const wish = `the configuration file requests ${text}`;
       return error.code === 'unsafeChange'
-        ? { sentence: `${wish}: refused, ${error.message}`, pauseMs: refusedPauseMs }
-        : { sentence: `${wish}: ${error.message}; it is tried again`, pauseMs };
+        ? { sentence: `${wish}: rejected, ${error.message}`, pauseMs: refusedPauseMs }
+        : { sentence: `${wish}: ${error.message}; retrying`, pauseMs };
     } finally {
       directory.close();
     }
@@ -180,4 +180,4 @@ export class FileFollower {
 type OpenChange = { readonly sentence: string; readonly pauseMs: number };
 
 const changeText = (change: MemberChange): string =>
-  change.type === 'put' ? `${change.id} at ${change.address}` : `${change.id} removed`;
+  change.type === 'put' ? `${change.id} at ${change.address}` : `removal of ${change.id}`;

@@ -13,7 +13,7 @@ import { isWholeDocument } from '../../orchestrator/compose/read-deployment.ts';
 import { done } from '../support/one-operation.ts';
 import { commandTimeoutMs } from '../support/with-client.ts';
 
-/** Takes compose files over TCP, beside a server that runs services. Says where, or why not. */
+/** Opens the TCP listener for compose files if workloads are enabled. Logs its address or error. */
 export async function openDeploymentGateway(
   node: string,
   client: ClusterClient,
@@ -27,10 +27,10 @@ export async function openDeploymentGateway(
   try {
     const isWhole = isWholeDocument;
     const door = await DeploymentDoor.open({ host, port, token, isWhole, answer });
-    say(`takes deployments on ${formatAddress({ host, port: door.port })}`);
+    say(`accepts deployments on ${formatAddress({ host, port: door.port })}`);
     return door;
   } catch (error) {
-    say(`takes no deployments over TCP: ${(error as Error).message}`);
+    say(`cannot accept deployments over TCP: ${(error as Error).message}`);
     return undefined;
   }
 }
@@ -59,7 +59,8 @@ async function deploy(text: Uint8Array, sender: Sender): Promise<readonly string
 }
 
 /**
- * The rest of a document may be on its way, and what it names must not end. Throws RequestProblem.
+ * Throws RequestProblem if the document would remove a service. Used when the sender went idle
+ * without ending the document, since the missing services may still be in transit.
  */
 async function demandNothingEnds(
   client: ClusterClient,
@@ -72,12 +73,11 @@ async function demandNothingEnds(
   const missing = known.filter(service => !named.includes(service));
   if (missing.length === 0) return;
   const detail =
-    `${missing.join(', ')} of ${name} would end, and nobody has said that the document does; ` +
-    'close your half of the connection, or send a line ...';
+    `the document may be incomplete and would remove ${missing.join(', ')} from ${name}; ` + 'to end it, half-close the connection or send the line "..."';
   throw new RequestProblem('aborted', detail, '');
 }
 
-/** There is no file whose name could be used; the same services are the same deployment. */
+/** Derives a stable deployment name from the service names, since TCP provides no file name. */
 const joinedNames = (units: readonly Unit[]): string =>
   units
     .flatMap(({ services }) => services)
@@ -87,9 +87,9 @@ const joinedNames = (units: readonly Unit[]): string =>
 function refusal(error: unknown): readonly string[] {
   if (error instanceof RequestProblem) return [`rejected: ${error.message}`];
   if (!(error instanceof ClusterError)) {
-    process.stderr.write(`a deployment over TCP: ${(error as Error).stack}\n`);
-    return ['unknown: the server has failed at it; its log says more'];
+    process.stderr.write(`deployment over TCP failed: ${(error as Error).stack}\n`);
+    return ['unknown: internal server error; see the server log'];
   }
-  // It may yet be done: whoever sends it again does no harm.
+  // With an unknown outcome the deployment may still commit. Sending it again is safe.
   return [`${error.outcome === 'unknown' ? 'unknown' : 'rejected'}: ${error.message}`];
 }

@@ -17,22 +17,22 @@ import { LocalServers } from './local-servers.ts';
 
 const pollMs = 20;
 const settlingMs = 2000;
-/** When there is no leader after this time, the reason is said. */
+/** Time without a leader after which a warning with the reason is logged. */
 const leaderPatienceMs = 10_000;
 const host = '127.0.0.1';
 
 type Options = {
   readonly config: string;
-  /** Otherwise it may be made. */
+  /** True if the user chose the configuration file. Otherwise a missing file is created. */
   readonly isConfigGiven: boolean;
   readonly dataDir?: string;
   readonly port: number;
-  /** Whether somebody has asked for this very port. */
+  /** True if the user chose the port. Otherwise the next free port is used. */
   readonly isPortGiven: boolean;
   readonly logFormat: LogFormat;
 };
 
-/** `gossip-raft dev`: all servers as processes of their own, the client server in this one. */
+/** `gossip-raft dev`: runs each server in a child process and the gateway in this process. */
 export async function runLocalCluster(options: Options): Promise<void> {
   const startedAt = Date.now();
   const path = resolve(options.config);
@@ -55,13 +55,13 @@ export async function runLocalCluster(options: Options): Promise<void> {
     logFormat: options.logFormat,
     say: (level, text) => log.say(level, text),
     onNoneLeft: () => {
-      log.say('error', 'no server runs any more');
+      log.say('error', 'all servers have exited');
       stop().then(() => process.exit(1), fail);
     },
   });
   servers.want(Object.keys(configuration.nodes));
   let hasFileChanged = false;
-  // The servers propose what has changed; here, the new ones are started.
+  // Running servers propose the membership change themselves. This only starts added servers.
   const unwatch = watchConfiguration(configuration.path, {
     changed: ({ nodes }) => {
       hasFileChanged ||= !isDeepStrictEqual(nodes, configuration.nodes);
@@ -72,7 +72,7 @@ export async function runLocalCluster(options: Options): Promise<void> {
   stopOnSignal(stop);
   const isOver = (): boolean => isStopping;
   const election = leaderOf(gateway, log, isOver);
-  // Those of another local cluster may have answered at the same addresses.
+  // Wait for one of our own servers: another local cluster may be using the same addresses.
   while (servers.servingCount === 0 && !isStopping) await wait(pollMs);
   await new LocalMembership({
     client: gateway.client,
@@ -98,7 +98,7 @@ async function startGateway(
 ): Promise<RunningGateway> {
   const wanted = options.port;
   const port = options.isPortGiven ? wanted : await nextFreePort(host, wanted);
-  if (port !== wanted) log.say('warn', `the port ${wanted} is in use: HTTP is on ${port}`);
+  if (port !== wanted) log.say('warn', `port ${wanted} is in use; serving HTTP on ${port}`);
   return runGateway({
     configuration,
     host,
@@ -119,7 +119,7 @@ async function leaderOf(
   clearTimeout(patience);
 }
 
-/** The others need a moment after the leader has begun; whoever is still missing then, is said. */
+/** Returns the cluster view once it is healthy, or after a short wait for the followers. */
 async function settledHealth(
   { client }: RunningGateway,
   isOver: () => boolean,

@@ -4,7 +4,7 @@ import type { Troubles } from '../../transport/peer/fault-injection.ts';
 const badLinks = 'RAFT_UNRELIABLE_RPC';
 const moreElections = 'RAFT_FORCE_MORE_REELECTION';
 
-/** What the environment asks for; undefined: all shall go well. */
+/** Reads the fault injection variables. Returns undefined if none is enabled. */
 export function wantedTroubles(environment: NodeJS.ProcessEnv): Troubles | undefined {
   const isOn = (name: string): boolean => {
     const value = environment[name] ?? '';
@@ -16,9 +16,9 @@ export function wantedTroubles(environment: NodeJS.ProcessEnv): Troubles | undef
   return troubles.hasBadLinks || troubles.hasMoreElections ? troubles : undefined;
 }
 
-/** So that nobody who has forgotten it looks for the fault elsewhere. */
+/** Describes the enabled faults for a startup warning, in case they were left on by accident. */
 export const sentenceOf = ({ hasBadLinks, hasMoreElections }: Troubles): string =>
   [
-    ...(hasBadLinks ? [`a tenth of its messages is lost, a tenth is late (${badLinks})`] : []),
-    ...(hasMoreElections ? [`it is silenced while it leads (${moreElections})`] : []),
+    ...(hasBadLinks ? [`10% of messages are dropped and 10% are delayed (${badLinks})`] : []),
+    ...(hasMoreElections ? [`the leader is muted to force elections (${moreElections})`] : []),
   ].join('; ');

@@ -4,7 +4,7 @@ import { EventLog, type LogFormat } from '../../logging/event-log.ts';
 import { stopOnSignal } from '../support/stop-on-signal.ts';
 import { type DoorFlags, startGateway } from './start-gateway.ts';
 
-/** `gossip-raft client [PORT]`: runs the client server until it is told to stop. */
+/** `gossip-raft client [PORT]`: runs the gateway until a signal stops it. */
 export async function serveClient(
   options: DoorFlags & {
     readonly port: number;

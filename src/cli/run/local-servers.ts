@@ -6,12 +6,12 @@ import type { LogFormat } from '../../logging/event-log.ts';
 import { mainPath, nodeFlags } from '../node-command.ts';
 import type { FromServer, ToServer } from '../support/parent-ipc.ts';
 
-/** A server that was killed is started again after this time. */
+/** Delay before a crashed server is restarted. */
 const restartAfterMs = 3000;
-/** One that ends more often than this within the time is left alone. */
+/** A server that crashes this many times within `crashWindowMs` is not restarted. */
 const endsMax = 5;
 const endsWithinMs = 60_000;
-/** So long a server may take to hear that everybody stops, and then to stop. */
+/** Timeouts for a server to acknowledge the shutdown notice, and then to exit. */
 const silenceMaxMs = 1000;
 const stopMaxMs = 10_000;
 
@@ -20,24 +20,24 @@ export type LocalServersOptions = {
   readonly dataDir: string | undefined;
   readonly logFormat: LogFormat;
   readonly say: (level: Level, text: string) => void;
-  /** No server runs, and none will be started again. */
+  /** Called when no server is running and no restart is scheduled. */
   readonly onNoneLeft: () => void;
 };
 
-/** A server that shall run here. */
+/** State of one supervised server process. */
 type LocalServer = {
   child: ChildProcess | undefined;
-  /** It has told that it listens. */
+  /** The server has reported that it is listening. */
   serves: boolean;
-  /** It has told that it was removed from the cluster. */
+  /** The server has reported its removal from the cluster. */
   isRemoved: boolean;
-  /** The file lists it anew, although it had not ended yet. */
+  /** The server was added back to the configuration before its old process exited. */
   isWantedBack: boolean;
   restart: NodeJS.Timeout | undefined;
   endedAtMs: number[];
 };
 
-/** The servers of one machine, each a process of its own: one that dies is started again. */
+/** Runs the servers of a local cluster as child processes and restarts those that crash. */
 export class LocalServers {
   readonly #options: LocalServersOptions;
   readonly #servers = new Map<string, LocalServer>();
@@ -56,7 +56,7 @@ export class LocalServers {
     return [...this.#servers.values()].filter(({ serves }) => serves).length;
   }
 
-  /** The file lists these now: whoever does not run is started. */
+  /** Sets the list of configured servers and starts those that are not running. */
   want(names: readonly string[]): void {
     if (this.#isStopping) return;
     const before = this.#wanted;
@@ -70,8 +70,8 @@ export class LocalServers {
   }
 
   /**
-   * Stops all. First everybody is told, so that nobody takes the end of another one for a failure,
-   * or hands a leadership over that ends with it.
+   * Stops all servers. They are notified first, so that none reports a peer's exit as a failure or
+   * transfers leadership to a peer that is also stopping.
    */
   async stop(): Promise<void> {
     this.#isStopping = true;
@@ -87,9 +87,9 @@ export class LocalServers {
     const records = ['--log-format', logFormat, '--text-records'];
     const flags = [name, '--config', config, ...records, ...data];
     const child = spawn(process.execPath, [...nodeFlags, mainPath, 'server', ...flags], {
-      // The channel tells the child when we are gone, however we went.
+      // The IPC channel closes when this process exits for any reason, which stops the child.
       stdio: ['ignore', 'inherit', 'inherit', 'ipc'],
-      // Ctrl-C is for us alone: we tell the servers, in an order that does no harm.
+      // Keep Ctrl-C from reaching the servers directly, so that `stop` controls the order.
       detached: true,
     });
     server.child = child;
@@ -99,13 +99,13 @@ export class LocalServers {
       if (type === 'isRemoved') server.isRemoved = true;
     });
     child.once('exit', (code, signal) => this.#ended(name, server, code, signal));
-    // As when the machine has no room for another process. One that runs has other ways to end.
+    // Handles spawn failures, such as hitting the process limit. A started child emits 'exit'.
     child.on('error', ({ code }: NodeJS.ErrnoException) => {
       if (child.pid === undefined) this.#notStarted(name, server, code);
     });
   }
 
-  #notStarted(name: string, server: LocalServer, why = 'for an unknown reason'): void {
+  #notStarted(name: string, server: LocalServer, why = 'unknown reason'): void {
     server.child = undefined;
     if (this.#isStopping) return;
     this.#restartSoon(name, server, `${name} cannot be started (${why})`);
@@ -125,8 +125,8 @@ export class LocalServers {
     if (server.isRemoved) {
       this.#servers.delete(name);
       if (server.isWantedBack) this.#start(name, newServer());
-    } else if (code === 0) this.#say('warn', `${name} was stopped`, 'it is not started again');
-    else if (!couldStart) this.#say('error', `${name} could not start`, 'see what it says above');
+    } else if (code === 0) this.#say('warn', `${name} was stopped`, 'not restarting it');
+    else if (!couldStart) this.#say('error', `${name} could not start`, 'see its output above');
     else this.#restartSoon(name, server, endText(name, code, signal));
     this.#tellIfOver();
   }
@@ -142,11 +142,11 @@ export class LocalServers {
     const now = Date.now();
     server.endedAtMs = [...server.endedAtMs.filter(at => now - at < endsWithinMs), now];
     if (server.endedAtMs.length >= endsMax) {
-      const often = `${endsMax} times within a minute: it is not started again`;
-      this.#say('error', text, `that was ${often}; see what it says above`);
+      const often = `${endsMax} times within a minute and will not be restarted`;
+      this.#say('error', text, `it failed ${often}; see its output above`);
       return;
     }
-    this.#say('warn', text, `it is started again in ${restartAfterMs / 1000} s`);
+    this.#say('warn', text, `restarting it in ${restartAfterMs / 1000} s`);
     server.restart = setTimeout(() => {
       server.restart = undefined;
       this.#start(name, server);
@@ -154,7 +154,7 @@ export class LocalServers {
   }
 
   #say(level: Level, what: string, next: string): void {
-    const count = `${this.servingCount} of ${this.count} serve`;
+    const count = `${this.servingCount} of ${this.count} servers running`;
     this.#options.say(level, `${what}: ${count}; ${next}`);
   }
 }
@@ -169,12 +169,12 @@ const newServer = (): LocalServer => ({
 });
 
 const endText = (name: string, code: number | null, signal: NodeJS.Signals | null): string =>
-  signal === null ? `${name} has ended (exit code ${code})` : `${name} was killed (${signal})`;
+  signal === null ? `${name} exited (exit code ${code})` : `${name} was killed (${signal})`;
 
 const hasEnded = ({ exitCode, signalCode }: ChildProcess): boolean =>
   exitCode !== null || signalCode !== null;
 
-/** Resolves when the server no longer minds what becomes of the others, or does not answer. */
+/** Announces the cluster shutdown. Resolves when the server acknowledges, exits or times out. */
 async function silence(child: ChildProcess): Promise<void> {
   const word: ToServer = { type: 'everybodyStops' };
   const silent = new Promise<void>(resolve => {
@@ -183,7 +183,7 @@ async function silence(child: ChildProcess): Promise<void> {
     });
     child.once('exit', () => resolve());
     child.send(word, error => {
-      // One that has just ended, or does not listen to us yet: then it has no office to hand over.
+      // The server has exited or is still starting, so it has no leadership to transfer.
       if (error !== null) resolve();
     });
   });

@@ -17,18 +17,18 @@ import type { DoorFlags } from './start-gateway.ts';
 
 function demandName({ nodes }: LoadedConfiguration): never {
   const [first] = Object.keys(nodes);
-  throw new StartupError(`name the server: gossip-raft server ${first}`);
+  throw new StartupError(`missing server name; for example: gossip-raft server ${first}`);
 }
 
 type ServeOptions = DoorFlags & {
-  /** Undefined: the one whose file it is. */
+  /** Server name. If undefined, it is taken from a per-server XML configuration. */
   readonly name: string | undefined;
   readonly config: string;
   readonly dataDir?: string;
   readonly logFormat: LogFormat;
   readonly textRecords?: boolean;
   readonly sqlite?: boolean;
-  /** Port of a client server in the same process; undefined: there is none. */
+  /** Port of a gateway to run in the same process. By default there is none. */
   readonly http?: number;
   /** Listen address of a member that runs only to take part in its own removal. */
   readonly unlistedAddress?: Endpoint;
@@ -47,10 +47,10 @@ function resolveAddresses(
   return { own, nodes: withOwnHost(all, own), listening: withOwnHost(all, { id, host }) };
 }
 
-/** `gossip-raft server NAME`: runs one server until it is told to stop. */
+/** `gossip-raft server NAME`: runs one server until a signal stops it. */
 export async function serve(options: ServeOptions): Promise<void> {
-  // All nodes of a tree that is loaded survive, and V8 would allocate every later one among the old
-  // objects: also the copies that each write makes, of which nearly all are garbage at once.
+  // All B+ tree nodes loaded from a snapshot survive, so V8 would allocate later nodes directly in
+  // old space, including the short-lived copies that every write makes.
   setFlagsFromString('--no-allocation-site-pretenuring');
   const configuration = loadConfiguration(resolve(options.config));
   const settings = serverSettings(configuration.path, process.env);
@@ -68,22 +68,22 @@ export async function serve(options: ServeOptions): Promise<void> {
     hasTextRecords: options.textRecords === true,
     hasDatabase: options.sqlite === true,
     troubles,
-    // What failed may be the disk: nothing more is tried, and nothing more is acknowledged.
+    // The disk may have failed, so exit without writing or acknowledging anything more.
     onFatal: () => process.exit(1),
     onRemoved: () => {
       tellParent('isRemoved');
-      // It may hear of it before it has started.
+      // The removal can arrive before startup has finished.
       starting.then(() => stop()).then(() => process.exit(0), fail);
     },
   });
   const server = await starting;
-  if (troubles !== undefined) server.say('warn', `on purpose, ${sentenceOf(troubles)}`);
-  // They know each other over the network alone, as if each had a process of its own.
+  if (troubles !== undefined) server.say('warn', `fault injection is enabled: ${sentenceOf(troubles)}`);
+  // The embedded gateway reaches this server over the network, like a standalone gateway.
   let gateway: RunningGateway | undefined;
   const agent =
     configuration.workloads && new AgentProcess(nodeId, { ...configuration, nodes, dataRoot });
   const stop = async (): Promise<void> => {
-    // While this server can still tell the others.
+    // Stop the agent first, while this server can still replicate its final reports.
     await agent?.stop();
     await gateway?.stop();
     await server.stop();

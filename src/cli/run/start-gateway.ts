@@ -8,12 +8,12 @@ export type DoorFlags = {
   readonly allowedHosts?: readonly string[];
 };
 
-/** Opens the HTTP door, and says where, and what is odd about that. */
+/** Starts the HTTP gateway and logs its address and any warnings. */
 export async function startGateway(options: {
   readonly configuration: LoadedConfiguration;
   readonly port: number;
   readonly flags: DoorFlags;
-  /** The server in whose process it is; undefined: it stands alone. */
+  /** Name of the server in the same process. Omitted for a standalone gateway. */
   readonly ownServer?: string;
   readonly say: (level: Level, text: string) => void;
 }): Promise<RunningGateway> {

@@ -1,34 +1,34 @@
 import type { Command } from 'commander';
 import { configOption, wholeNumber } from '../support/options.ts';
 
-/** The words of the command line for services, and for the servers that run them. */
+/** Registers `deploy`, `service` and `node`. */
 export function addServiceCommands(program: Command): void {
   program
     .command('deploy')
-    .description('run services as a file says; prints where each goes')
-    .argument('<file>', 'a compose file, as YAML or JSON')
-    .option('--name <name>', 'of a deployment whose file does not say it; else that of the file')
-    .option('--plan', 'only say what would happen')
+    .description('deploy the services of a compose file and print their placement')
+    .argument('<file>', 'compose file in YAML or JSON')
+    .option('--name <name>', 'deployment name if the file sets none (default: the file name)')
+    .option('--plan', 'print the planned changes without applying them')
     .addOption(configOption())
     .action(async (file: string, options) => {
       const { deploy } = await import('./services.ts');
       await deploy(file, options);
     });
-  const service = program.command('service').description('what runs on the servers');
+  const service = program.command('service').description('inspect and manage deployed services');
   addServiceViews(service);
   addServiceChanges(service);
-  addNode(program.command('node').description('servers as places for services'));
+  addNode(program.command('node').description('list, cordon and drain the servers that run services'));
 }
 
 function addServiceViews(service: Command): void {
   service
     .command('list')
-    .description('deployment, service, instance, server, state')
+    .description('list instances with their deployment, service, ID, server and state')
     .addOption(configOption())
     .action(async options => (await import('./services.ts')).listServices(options));
   service
     .command('show')
-    .description('the instances of a deployment, and why each is where it is')
+    .description('show the instances and recent placement decisions of a deployment')
     .argument('<deployment>')
     .addOption(configOption())
     .action(async (name: string, options) =>
@@ -36,12 +36,12 @@ function addServiceViews(service: Command): void {
     );
   service
     .command('logs')
-    .description('what the instances of a deployment have written, also those that are gone')
+    .description('print the logs of a deployment, including those of stopped instances')
     .argument('<deployment>')
     .argument('[service]')
-    .option('-i, --instance <name>', 'only this one')
-    .option('-f, --follow', 'go on with what comes')
-    .option('-n, --tail <lines>', 'of each instance', wholeNumber(0, 10_000), 100)
+    .option('-i, --instance <name>', 'show only this instance')
+    .option('-f, --follow', 'keep streaming new output')
+    .option('-n, --tail <lines>', 'number of recent lines per instance', wholeNumber(0, 10_000), 100)
     .addOption(configOption())
     .action(async (name: string, one: string | undefined, options) =>
       (await import('./services.ts')).showLogs(name, one, options),
@@ -51,10 +51,10 @@ function addServiceViews(service: Command): void {
 function addServiceChanges(service: Command): void {
   service
     .command('scale')
-    .description('run more of a service, or fewer')
+    .description('set the number of replicas of a service')
     .argument('<deployment>')
     .argument('<service>')
-    .argument('<replicas>', 'how many', wholeNumber(0, 1000))
+    .argument('<replicas>', 'number of replicas, 0 to 1000', wholeNumber(0, 1000))
     .addOption(configOption())
     .action(async (name: string, one: string, replicas: number, options) => {
       const { scaleService } = await import('./services.ts');
@@ -62,16 +62,16 @@ function addServiceChanges(service: Command): void {
     });
   service
     .command('move')
-    .description('move an instance without a gap')
-    .argument('<instance>', 'its name')
-    .argument('[server]', 'the best one when not given')
+    .description('move an instance to another server')
+    .argument('<instance>', 'instance ID, as shown by "service list"')
+    .argument('[server]', 'target server (default: chosen by the scheduler)')
     .addOption(configOption())
     .action(async (instance: string, to: string | undefined, options) =>
       (await import('./services.ts')).moveService(instance, to, options),
     );
   service
     .command('restart')
-    .description('put new instances in the place of all, one after the other')
+    .description('restart the instances of a deployment or service one at a time')
     .argument('<deployment>')
     .argument('[service]')
     .addOption(configOption())
@@ -80,7 +80,7 @@ function addServiceChanges(service: Command): void {
     );
   service
     .command('remove')
-    .description('end all services of a deployment')
+    .description('stop and remove all services of a deployment')
     .argument('<deployment>')
     .addOption(configOption())
     .action(async (name: string, options) =>
@@ -89,15 +89,15 @@ function addServiceChanges(service: Command): void {
 }
 
 const marks = {
-  drain: ['draining', 'move everything away from a server'],
-  cordon: ['cordoned', 'let nothing new onto a server'],
-  uncordon: ['open', 'let services onto a server again'],
+  drain: ['draining', 'move all instances off a server'],
+  cordon: ['cordoned', 'stop placing new instances on a server'],
+  uncordon: ['open', 'allow new instances on a cordoned or drained server'],
 } as const;
 
 function addNode(node: Command): void {
   node
     .command('list')
-    .description('servers, with their load and what they can run')
+    .description('list servers with their status, load level and drivers')
     .addOption(configOption())
     .action(async options => (await import('./services.ts')).listNodes(options));
   for (const [word, [as, description]] of Object.entries(marks)) {

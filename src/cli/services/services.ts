@@ -23,7 +23,7 @@ type Options = { readonly config: string };
 type Wanted = QueryFields<'services.plan'>;
 const byLease = { consistency: 'lease' } as const;
 
-/** What stands in the log as who has asked for it. */
+/** Returns the user name that is recorded as the author of a change. */
 function by(): string {
   try {
     return userInfo().username;
@@ -40,7 +40,7 @@ function instanceColumns({ id, unit, node, state, message }: Instance): string[]
 
 type DeployOptions = Options & { readonly plan?: boolean; readonly name?: string };
 
-/** `gossip-raft deploy FILE`: prints where each instance goes; with `plan`, where it would go. */
+/** `gossip-raft deploy FILE`: deploys the file and prints the placement. `--plan` is a dry run. */
 export async function deploy(file: string, options: DeployOptions): Promise<void> {
   const text = readBytes(file);
   const nameOf = (): string => options.name ?? parse(file).name;
@@ -61,7 +61,7 @@ async function printPlan(client: ClusterClient, wanted: Wanted): Promise<void> {
     printRow(unit, `${from} -> ${to}`, why, `(${each})`);
   }
   for (const { unit, node = '-' } of planned.ends) printRow(unit, `${node} -> ends`);
-  if (!planned.isWhole) print('and so on');
+  if (!planned.isWhole) print('(further changes omitted)');
   if (!planned.isChanged) print('nothing would change');
 }
 
@@ -86,7 +86,7 @@ type LogOptions = Options & {
   readonly tail: number;
 };
 
-/** `gossip-raft service logs DEPLOYMENT`: what its instances have written, wherever they run. */
+/** `gossip-raft service logs DEPLOYMENT`: prints the instance logs from all servers. */
 export const showLogs = (
   deployment: string,
   service: string | undefined,
@@ -96,17 +96,17 @@ export const showLogs = (
     const choice = { deployment, service, instance, tail, follows };
     const { text, count, silent } = await readLogs(client, choice);
     if (silent.length > 0) {
-      process.stderr.write(`what ${silent.join(', ')} may have is missing: no answer\n`);
+      process.stderr.write(`logs may be incomplete: no response from ${silent.join(', ')}\n`);
     }
-    if (count === 0) throw new StartupError(`nothing is known that "${deployment}" has written`);
-    // It may be that nobody reads on: `service logs shop | head`.
+    if (count === 0) throw new StartupError(`no logs found for deployment "${deployment}"`);
+    // The reader may close the pipe early, as in `service logs shop | head`.
     await pipeline(text, process.stdout, { end: false }).catch(() => undefined);
   });
 
-/** How many of its decisions are shown. */
+/** Number of recent placement decisions that `service show` prints. */
 const decisionsShown = 20;
 
-/** Its instances, with what the last of a failed one has said, and what was decided about them. */
+/** `gossip-raft service show`: prints the instances, their failure output and recent decisions. */
 export const showService = (name: string, options: Options): Promise<void> =>
   withClient(options, async client => {
     const { answer } = await client.query('services.get', { name }, byLease, commandTimeoutMs);
@@ -146,7 +146,7 @@ export const moveService = (
 ): Promise<void> =>
   withClient(options, async client => {
     await done(client, { op: 'services.move', deployment: undefined, instance, to, by: by() });
-    print(`${instance} moves`);
+    print(`moving ${instance}`);
   });
 
 export const restartServices = (
@@ -156,14 +156,14 @@ export const restartServices = (
 ): Promise<void> =>
   withClient(options, async client => {
     await done(client, { op: 'services.restart', name, service, by: by() });
-    print(`${service ?? name} is started anew`);
+    print(`restarting ${service ?? name}`);
   });
 
 export const removeServices = (name: string, options: Options): Promise<void> =>
   withClient(options, async client => {
     const { wasThere } = await done(client, { op: 'services.remove', name, by: by() });
     if (!wasThere) throw new StartupError(`there is no deployment "${name}"`);
-    print(`${name} ends`);
+    print(`removing ${name}`);
   });
 
 export const listNodes = (options: Options): Promise<void> =>

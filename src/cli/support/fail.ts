@@ -6,20 +6,20 @@ import { StartupError } from '../../common/errors/startup-error.ts';
 import { escapeMultiline } from '../../common/events/control-characters.ts';
 
 /**
- * Ends the program with one sentence. What neither we nor the system has worded is a bug of ours,
- * and then the stack trace is what helps.
+ * Prints the error and exits with code 1. An expected error prints only its message. Any other
+ * error is a bug and prints its stack trace.
  */
 export function fail(error: unknown): never {
   const text = isWorded(error) ? error.message : describeBug(error);
   try {
     writeSync(process.stderr.fd, `gossip-raft: ${escapeMultiline(text)}\n`);
   } catch {
-    // Nobody reads it.
+    // stderr is closed.
   }
   process.exit(1);
 }
 
-/** System calls that fail say which one, and on what. */
+/** System errors count as expected, because their message names the call and the path. */
 const isWorded = (error: unknown): error is Error =>
   error instanceof StartupError ||
   error instanceof ClusterError ||

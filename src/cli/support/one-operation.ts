@@ -5,7 +5,7 @@ import type { Operation } from '../../machines/runtime/registry.ts';
 import { only, type TransactionResult } from '../../machines/runtime/transaction.ts';
 import { commandTimeoutMs } from './with-client.ts';
 
-/** One write, and what became of it. */
+/** Submits a transaction with a single operation and returns its result. */
 export async function operate(
   client: ClusterClient,
   operation: Operation,
@@ -14,7 +14,7 @@ export async function operate(
   return (await client.transact(transaction, { timeoutMs: commandTimeoutMs })).result;
 }
 
-/** Its answer; one sentence when it cannot be done. */
+/** Runs one operation and returns its output. Throws RequestProblem if the transaction aborts. */
 export async function done<Op extends Operation['op']>(
   client: ClusterClient,
   operation: Operation & { readonly op: Op },

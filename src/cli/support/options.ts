@@ -7,27 +7,27 @@ import {
   problemOfAddress,
 } from '../../common/addresses.ts';
 
-/* Flags and numbers that several commands take. */
+/* Options and argument parsers shared by several commands. */
 
 export const configOption = (): Option =>
-  new Option('-c, --config <file>', 'the configuration of the cluster')
+  new Option('-c, --config <file>', 'cluster configuration file')
     .env('GOSSIP_RAFT_CONFIG')
     .argParser(nonEmpty)
     .default('cluster-configuration.json');
 export const dataOption = (): Option =>
-  new Option('-d, --data-dir <dir>', 'holds a folder for each server')
+  new Option('-d, --data-dir <dir>', 'parent of the per-server data directories; overrides the configured dataDirectory')
     .env('GOSSIP_RAFT_DATA_DIR')
     .argParser(nonEmpty);
 export const formatOption = (): Option =>
-  new Option('--log-format <format>', 'how lines are written')
+  new Option('--log-format <format>', 'format of log lines')
     .choices(['text', 'json'])
     .default('text');
 
 export const recordsOption = (): Option =>
-  new Option('--text-records', 'keep the log, the term and the events as text files for people');
+  new Option('--text-records', 'mirror the log, metadata and events to text files in logs_node_N/');
 
 export const hostOption = (): Option =>
-  new Option('--host <host>', 'the address on which HTTP is listened to')
+  new Option('--host <host>', 'address that the HTTP server listens on')
     .argParser(parseHostArgument)
     .default('127.0.0.1');
 export const unlistedAddressOption = (): Option =>
@@ -35,28 +35,28 @@ export const unlistedAddressOption = (): Option =>
     .argParser(parseAddressArgument)
     .hideHelp();
 export const allowedHostsOption = (): Option =>
-  new Option('--allowed-hosts <name...>', 'names under which it is reached, beside localhost');
+  new Option('--allowed-hosts <name...>', 'Host header names to accept besides localhost and IP addresses');
 
-/** What can be said in the environment, too, and by what name. */
+/** Flags that override an environment variable, as [flag, variable, help]. */
 const settingFlags = [
   [
     '--rpc-port <port>',
     'RPC_PORT',
-    'of the first server on each machine; the others have the next',
+    'gRPC port of the first server on each host, counting up for the others; overrides the ' + 'configured ports',
   ],
-  ['--gateway-port <port>', 'GATEWAY_PORT', 'where compose files are taken over TCP'],
-  ['--log-path <path>', 'LOG_PATH', 'keep the decisions on services there, as JSON'],
-  ['--net-iface <address>', 'NET_IFACE', 'where the others find this server'],
+  ['--gateway-port <port>', 'GATEWAY_PORT', 'TCP port that accepts compose files, 9093 by default; enables services'],
+  ['--log-path <path>', 'LOG_PATH', 'file or directory for a JSON log of service placement decisions'],
+  ['--net-iface <address>', 'NET_IFACE', 'address or network interface to listen on and announce; overrides the configured host'],
   [
     '--workloads',
     'GOSSIP_RAFT_WORKLOADS',
-    'run services: node, sleep and python3, unless the file says more',
+    'enable services; allows node, sleep and python3 unless "workloads" is configured',
   ],
-  ['--debug', 'DEBUG', 'log all that the protocol does'],
-  ['--time', 'TIME', 'write down how long each phase of a request takes'],
+  ['--debug', 'DEBUG', 'log every protocol event'],
+  ['--time', 'TIME', 'record the duration of each phase of a service request'],
 ] as const;
 
-/** They count more than the environment: so they become a part of it, for our children, too. */
+/** Adds `settingFlags`. Their values are copied to `process.env`, so child processes see them. */
 export function withSettings(command: Command): Command {
   const names = new Map<string, string>();
   for (const [flag, variable, text] of settingFlags) {
@@ -77,8 +77,8 @@ export const wholeNumber =
   (text: string): number => {
     const number = /^\d+$/.test(text) ? Number(text) : Number.NaN;
     if (number >= least && number <= most) return number;
-    const limits = most === Number.MAX_SAFE_INTEGER ? `${least} on` : `${least} to ${most}`;
-    throw new InvalidArgumentError(`Expected a whole number from ${limits}.`);
+    const limits = most === Number.MAX_SAFE_INTEGER ? `of at least ${least}` : `from ${least} to ${most}`;
+    throw new InvalidArgumentError(`Expected an integer ${limits}.`);
   };
 
 function parseHostArgument(text: string): string {

@@ -1,26 +1,23 @@
-/*
- * What a server and the program that started it (`gossip-raft dev`) tell each other, over the
- * channel between their processes.
- */
+/* IPC messages between `gossip-raft dev` and the server processes it starts. */
 
-/** Every server here is about to stop: say so when you are prepared for it. */
+/** Announces that all local servers are about to stop. The server replies `readyToStop`. */
 export type ToServer = { readonly type: 'everybodyStops' };
 export type FromServer = {
   readonly type:
     | 'serves'
-    /** It no longer minds what becomes of the others. */
+    /** The server is prepared for its peers to stop. */
     | 'isSilent'
-    /** It was removed from the cluster, and ends. */
+    /** The server was removed from the cluster and is exiting. */
     | 'isRemoved';
 };
 
-/** Nothing happens where nobody started us so. */
+/** Sends a message to the parent process. Does nothing without an IPC channel. */
 export function tellParent(type: FromServer['type']): void {
   const message: FromServer = { type };
   if (process.connected) process.send?.(message);
 }
 
-/** Calls back when everybody here stops: on the word of the parent, or when it is gone. */
+/** Calls `prepare` when the parent announces a cluster shutdown or disconnects. */
 export function onEverybodyStops(prepare: () => void): void {
   process.on('message', message => {
     if ((message as Partial<ToServer> | null)?.type !== 'everybodyStops') return;

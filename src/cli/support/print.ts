@@ -1,7 +1,7 @@
 import { StartupError } from '../../common/errors/startup-error.ts';
 import { escapeControls, escapeMultiline } from '../../common/events/control-characters.ts';
 
-/** One line for people and programs. */
+/** Prints a line to stdout with control characters escaped. */
 export const print = (line: string): void => {
   process.stdout.write(`${escapeMultiline(line)}\n`);
 };
@@ -10,11 +10,11 @@ export const print = (line: string): void => {
 export const printRow = (...columns: readonly string[]): void =>
   print(columns.map(escapeControls).join('\t').trimEnd());
 
-/** What somebody has typed as JSON; one sentence when it is none. */
+/** Parses a JSON argument. Throws a StartupError that names `label` if it is invalid. */
 export function jsonOf(text: string, what: string): unknown {
   try {
     return JSON.parse(text);
   } catch (error) {
-    throw new StartupError(`${what} is no JSON (${(error as Error).message})`);
+    throw new StartupError(`${what} is not valid JSON (${(error as Error).message})`);
   }
 }

@@ -2,7 +2,7 @@ import { isUtf8 } from 'node:buffer';
 import { readFileSync } from 'node:fs';
 import { StartupError } from '../../common/errors/startup-error.ts';
 
-/** What a file says that somebody has named; one sentence when it cannot be read. */
+/** Reads a file given on the command line. Throws a StartupError if it cannot be read. */
 export function readBytes(file: string): Buffer {
   try {
     return readFileSync(file);

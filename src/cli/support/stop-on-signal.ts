@@ -1,8 +1,8 @@
 import { fail } from './fail.ts';
 
 /**
- * Stops cleanly on SIGTERM, SIGINT, and when the parent that started us is gone, unless somebody
- * outlives it.
+ * Runs `stop` and exits on SIGTERM, SIGINT or SIGHUP. Does the same when the parent's IPC channel
+ * closes, unless `outlivesParent` is set.
  */
 export function stopOnSignal(stop: () => Promise<void>, { outlivesParent = false } = {}): void {
   const end = (): void => {
@@ -10,7 +10,8 @@ export function stopOnSignal(stop: () => Promise<void>, { outlivesParent = false
   };
   process.once('SIGTERM', end);
   process.once('SIGINT', end);
-  // A terminal that is closed; a second signal while we stop is not a reason to die unclean.
+  // SIGHUP means the terminal closed. The no-op handlers below keep a repeated signal from
+  // interrupting the shutdown.
   process.once('SIGHUP', end);
   if (!outlivesParent) process.once('disconnect', end);
   for (const signal of ['SIGTERM', 'SIGINT', 'SIGHUP'] as const) {

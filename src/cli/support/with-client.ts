@@ -7,10 +7,10 @@ import { ClusterError } from '../../common/errors/cluster-error.ts';
 import { StartupError } from '../../common/errors/startup-error.ts';
 import { type LoadedConfiguration, loadConfiguration } from '../../config/load-configuration.ts';
 
-/** So long a command tries to reach the cluster. */
+/** Time for which a CLI command tries to reach the cluster. */
 export const commandTimeoutMs = 5000;
 
-/** Does something with a client of the cluster; what the cluster refuses ends in one sentence. */
+/** Calls `run` with a cluster client, then closes it. Request errors become StartupErrors. */
 export async function withClient(
   { config }: { readonly config: string },
   run: (client: ClusterClient, configuration: LoadedConfiguration) => Promise<void>,
@@ -21,7 +21,7 @@ export async function withClient(
     await run(client, configuration);
   } catch (error) {
     if (error instanceof UnfitValue) {
-      throw new StartupError(`an argument does not fit: ${error.message}`);
+      throw new StartupError(`invalid argument: ${error.message}`);
     }
     const isWorded = error instanceof ClusterError || error instanceof RequestProblem;
     throw isWorded ? new StartupError(error.message) : error;

@@ -10,7 +10,7 @@ type Options = {
   readonly entries: number;
   readonly seconds: number;
   readonly warmup: number;
-  /** Reads of one key with this consistency instead of puts. */
+  /** If set, the benchmark reads one key at this consistency level instead of writing. */
   readonly read?: 'lease' | 'quorum' | 'bounded' | 'local';
 };
 
@@ -18,7 +18,7 @@ const microsecondsPerMs = 1000;
 /** Twice the gateway's own deadline. */
 const requestTimeoutMs = 10_000;
 
-/** `gossip-raft bench`: requests to a running client server, closed loop, and what they took. */
+/** `gossip-raft bench`: runs a closed-loop load on a gateway and prints throughput and latency. */
 export async function bench(options: Options): Promise<void> {
   const { clients, entries, seconds, warmup, read } = options;
   const url = baseOf(options.url);
@@ -35,16 +35,14 @@ export async function bench(options: Options): Promise<void> {
   const rate = Math.round(perSecond);
   const work =
     read === undefined
-      ? `${entries} entries a put: ${rate} puts/s, ${Math.round(perSecond * entries)} entries/s`
+      ? `${entries} entries per put: ${rate} puts/s, ${Math.round(perSecond * entries)} entries/s`
       : `${read} reads: ${rate} reads/s`;
   process.stdout.write(
-    `${clients} clients, ${work}; ` +
-      `ms: median ${ms(histogram.percentile(50))}, 99 % ${ms(histogram.percentile(99))}, ` +
-      `max ${ms(histogram.max)}\n`,
+    `${clients} clients, ${work}; ` + `latency in ms: median ${ms(histogram.percentile(50))}, ` + `p99 ${ms(histogram.percentile(99))}, max ${ms(histogram.max)}\n`,
   );
 }
 
-/** Without a path; throws a StartupError when it leads to no client server. */
+/** Returns the origin of a gateway URL. Throws a StartupError if the URL is invalid. */
 function baseOf(text: string): string {
   const url = parseGatewayUrl(text);
   if (url !== undefined) return new URL(url).origin;
@@ -69,7 +67,7 @@ function putOf(entries: number): BenchRequest {
 const benchKey = '/v1/kv/bench';
 const valueBytes = 256;
 
-/** Puts the key that is then read. */
+/** Writes the benchmark key and returns the request that reads it. */
 async function readOf(consistency: string, url: string, agent: Agent): Promise<BenchRequest> {
   const body = Buffer.alloc(valueBytes, 'x');
   const put = { method: 'PUT', path: benchKey, type: 'text/plain', body };
@@ -114,7 +112,7 @@ function send({ url, agent, request }: Pick<Load, 'url' | 'agent' | 'request'>):
       );
       response.once('end', () => {
         if ((response.statusCode ?? 500) < 300) resolve();
-        else reject(new StartupError(`${url} answered ${response.statusCode}`));
+        else reject(new StartupError(`${url} responded with HTTP ${response.statusCode}`));
       });
     });
     outgoing.once('error', ({ message }) =>

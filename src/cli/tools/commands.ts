@@ -8,23 +8,23 @@ import { addEvaluateCommands } from './evaluation/commands.ts';
 export function addToolCommands(program: Command): void {
   program
     .command('loganalyze')
-    .description('who served, who led how often, and what was sent, as the logs of servers tell')
-    .argument('<files...>', 'logs, such as data/logs/n0.log')
+    .description('summarize servers, elections and message counts from server logs')
+    .argument('<files...>', 'server log files, such as data/logs/n0.log')
     .action(async (files: readonly string[]) => {
       const { reportOf } = await import('../../logging/log-report.ts');
       const report = reportOf(files.map(readText).join('\n'));
       if (report === undefined) {
-        throw new StartupError(`there is no line of a server in ${files.join(', ')}`);
+        throw new StartupError(`no server log lines found in ${files.join(', ')}`);
       }
       process.stdout.write(report);
     });
 
   program
     .command('simulate')
-    .description('run the cluster through simulated misfortunes')
-    .option('--seeds <count>', 'how many', wholeNumber(1), 2000)
-    .option('--from <seed>', 'the first one', wholeNumber(0), 1)
-    .option('--seed <seed>', 'only this one, with everything that happens', wholeNumber(0))
+    .description('run deterministic cluster simulations with injected faults')
+    .option('--seeds <count>', 'number of seeds to run', wholeNumber(1), 2000)
+    .option('--from <seed>', 'first seed', wholeNumber(0), 1)
+    .option('--seed <seed>', 'run only this seed and print a full trace', wholeNumber(0))
     .action(async options => {
       const { simulate } = await import('./simulate.ts');
       await simulate(options);
@@ -32,20 +32,20 @@ export function addToolCommands(program: Command): void {
 
   program
     .command('bench')
-    .description('measure puts or reads at a running client server')
-    .option('--url <url>', 'the client server', 'http://127.0.0.1:8000')
-    .option('--clients <count>', 'requests under way at a time', wholeNumber(1, 10_000), 1)
-    .option('--entries <count>', 'objects in each put', wholeNumber(1, 100_000), 1)
+    .description('measure the throughput and latency of a running gateway')
+    .option('--url <url>', 'gateway URL', 'http://127.0.0.1:8000')
+    .option('--clients <count>', 'number of concurrent requests', wholeNumber(1, 10_000), 1)
+    .option('--entries <count>', 'journal entries per write request', wholeNumber(1, 100_000), 1)
     .addOption(
-      new Option('--read <consistency>', 'read a key instead of putting').choices([
+      new Option('--read <consistency>', 'measure reads at this consistency level instead of writes').choices([
         'lease',
         'quorum',
         'bounded',
         'local',
       ]),
     )
-    .option('--seconds <count>', 'how long', wholeNumber(1, 86_400), 10)
-    .option('--warmup <seconds>', 'how long before that, unmeasured', wholeNumber(0, 86_400), 2)
+    .option('--seconds <count>', 'duration of the measurement in seconds', wholeNumber(1, 86_400), 10)
+    .option('--warmup <seconds>', 'warm-up time before the measurement', wholeNumber(0, 86_400), 2)
     .action(async options => {
       const { bench } = await import('./bench.ts');
       await bench(options);
