@@ -102,7 +102,7 @@ export class ReadGate {
       horizon === undefined ? Number.POSITIVE_INFINITY : host.view().staleMs(horizon, host.now());
     const refuse = (): void => {
       const age = horizon === undefined ? 'of unknown age' : `${Math.ceil(ageMs())} ms old`;
-      const detail = `the data on this server may be ${age}, but the maximum staleness is ${maxStalenessMs} ms`;
+      const detail = `the local data may be ${age}; the staleness limit is ${maxStalenessMs} ms`;
       this.#refuse({ reason: 'tooStale', detail }, reply);
     };
     const leftMs = maxStalenessMs - ageMs();

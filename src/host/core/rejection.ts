@@ -36,5 +36,6 @@ export const notApplied = (
 /** Rejection for a read whose `minIndex` this server has not applied. The index may not exist. */
 export const isBehind = (minIndex: number, appliedIndex: number): HostRefusal => ({
   reason: 'tooStale',
-  detail: `this server has applied entries up to ${appliedIndex}, but the read requires ${minIndex}`,
+  detail:
+    `this server has applied entries up to ${appliedIndex}, ` + `but the read requires ${minIndex}`,
 });

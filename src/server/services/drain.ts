@@ -28,7 +28,7 @@ export class Emptying {
       this.#wishes.set(id, { sinceMs, askedAtMs: now });
       const isOver = now - sinceMs >= emptyingMaxMs;
       if (count > 0 && !isOver) {
-        return `${id} still runs ${count} service instances, which must move to other servers first`;
+        return `${id} still runs ${count} service instances, which must be moved first`;
       }
       this.#wishes.delete(id);
     }
