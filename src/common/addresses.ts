@@ -1,9 +1,8 @@
 import { isIPv6, SocketAddress } from 'node:net';
 import type { NodeId } from './types.ts';
 
-/** Where a program listens. */
 export type Endpoint = { readonly host: string; readonly port: number };
-/** Where a server is. */
+/** A server's ID and network address. */
 export type PeerAddress = Endpoint & { readonly id: NodeId };
 
 const addressMaxLength = 256;
@@ -29,14 +28,14 @@ export function parseHost(text: string): string | undefined {
 
 /**
  * Splits `host:port`, `[IPv6]:port`, `IPv6:port` or `:port` (localhost), each with an optional
- * `http://`. Validate user input with `problemOfAddress` first.
+ * `http://`. Check user input with `findAddressError` first.
  */
 export function parseAddress(text: string): Endpoint {
   const [, host = text, port] = /^(?:http:\/\/)?(.*):(\d+)\/?$/i.exec(text) ?? [];
   return { host: host === '' ? 'localhost' : (parseHost(host) ?? host), port: Number(port) };
 }
 
-/** Why the text is no address; undefined when it is one. */
+/** Returns an error message if `text` is not a valid address, otherwise undefined. */
 export function problemOfAddress(text: string): string | undefined {
   const { host, port } = parseAddress(text);
   const isAddress = parseHost(host) !== undefined && port >= 1 && port <= 65_535;
@@ -73,7 +72,7 @@ export const canonicalHost = (host: string): string =>
 export const isSameEndpoint = (a: Endpoint, b: Endpoint): boolean =>
   a.port === b.port && canonicalHost(a.host) === canonicalHost(b.host);
 
-/** Whether only programs of the same machine reach it. */
+/** Whether the host is reachable only from this machine. */
 export const isLoopback = (host: string): boolean =>
   /^(?:::1|127(?:\.\d{1,3}){3})$/.test(canonicalHost(host));
 
@@ -88,13 +87,14 @@ function connectableHost(host: string): string {
 }
 
 /**
- * Where a member is. As a configuration file lists it, for the way may look different from each
- * place; but as the cluster knows it when it has moved, or when the file does not list it.
+ * Returns the address at which to reach a member. The local configuration file takes precedence,
+ * because the route may differ between machines. The replicated address is used if the member has
+ * moved or the file does not list it.
  */
 export const placeOf = (
   { address, hasMoved }: { readonly address: string; readonly hasMoved: boolean },
   listed: Endpoint | undefined,
 ): Endpoint => (hasMoved || listed === undefined ? parseAddress(address) : listed);
 
-/** `localhost` would be two addresses, and another program may listen on the other one. */
+/** Maps `localhost` to IPv4. It also resolves to ::1, where another program may be listening. */
 export const hostName = (host: string): string => (host === 'localhost' ? '127.0.0.1' : host);

@@ -1,6 +1,6 @@
 import { escapeControls, hasControls } from './events/control-characters.ts';
 
-/** A line that cannot be split into words; the message says why. */
+/** A line has unbalanced or misplaced quotes. */
 export class UnfinishedLine extends Error {
   override readonly name = 'UnfinishedLine';
 }
@@ -9,9 +9,8 @@ const wordPattern = /\s*(?:"((?:[^"\\]|\\.)*)"|'([^']*)'|((?:[^\s"'\\]|\\.)+))(?
 const escapes: Readonly<Record<string, string>> = { n: '\n', r: '\r', t: '\t' };
 
 /**
- * The words of a line: separated by blanks, with quotes around those that hold blanks themselves.
- * A backslash takes the next character as it is, and makes line breaks and tabs of n, r and t; not
- * within single quotes. `\u001b` is the character with that code, as in JSON.
+ * Splits a line into whitespace-separated tokens, which may be quoted. Except in single quotes, a
+ * backslash escapes the next character, and `\n`, `\r`, `\t` and `\uXXXX` work as in JSON.
  */
 export function wordsOf(line: string): string[] {
   const text = line.trim();
@@ -23,7 +22,7 @@ export function wordsOf(line: string): string[] {
     end = match.index + whole.length;
   }
   if (end < text.length) {
-    throw new UnfinishedLine('a quote is not closed, or stands in the middle of a word');
+    throw new UnfinishedLine('a quote is not closed, or is in the middle of an argument');
   }
   return words;
 }
@@ -38,7 +37,7 @@ const unescaped = (text: string): string =>
 /** Escaping takes dozens of bytes of heap per match, so long words are escaped in chunks. */
 const chunkLength = 64 * 1024;
 
-/** The word as `wordsOf` reads it, in one line. */
+/** Quotes and escapes a token if necessary, so that `tokenize` reads it back from a single line. */
 export function quoted(word: string): string {
   if (/^[^\s"'\\]+$/.test(word) && !hasControls(word)) return word;
   let text = '"';
@@ -49,7 +48,7 @@ export function quoted(word: string): string {
 }
 
 function escapeChunk(chunk: string): string {
-  // One character after the other: four times as fast as a pattern with a function.
+  // One `replaceAll` per character is four times as fast as a regular expression with a callback.
   let text = chunk.replaceAll('\\', '\\\\').replaceAll('"', '\\"');
   for (const [name, character] of Object.entries(escapes)) {
     text = text.replaceAll(character, `\\${name}`);

@@ -1,15 +1,15 @@
 import { asBuffer } from './byte-string.ts';
 
-/** Bytes that no writer of ours has written; the message says where. */
+/** The input is not a valid encoding. */
 export class MalformedBytes extends Error {
   override readonly name: string = 'MalformedBytes';
 }
 
-/** Texts up to here are mostly plain, and then cost a decoder's call more than they are worth. */
+/** Up to this size, checking for ASCII is cheaper than calling TextDecoder. */
 const shortMaxBytes = 64;
 const decoder = new TextDecoder('utf-8', { fatal: true, ignoreBOM: true });
 
-/** Reads what a ByteWriter has written. Throws MalformedBytes for everything else. */
+/** Decodes the output of a ByteWriter. Throws MalformedBytes for invalid input. */
 export class ByteReader {
   readonly #bytes: Buffer;
   #offset = 0;
@@ -28,7 +28,7 @@ export class ByteReader {
 
   byte(): number {
     const value = this.#bytes[this.#offset];
-    if (value === undefined) throw this.#malformed('an end too early');
+    if (value === undefined) throw this.#malformed('unexpected end of input');
     this.#offset += 1;
     return value;
   }
@@ -45,14 +45,14 @@ export class ByteReader {
       const byte = this.byte();
       value += (byte & 0x7f) * factor;
       if (byte < 0x80) {
-        // A zero in front would be a second way to write the same number.
-        if (byte === 0) throw this.#malformed('a number with a zero too many');
+        // Reject zero padding, so that each number has exactly one encoding.
+        if (byte === 0) throw this.#malformed('non-canonical varint');
         break;
       }
       factor *= 0x80;
-      if (factor > 2 ** 49) throw this.#malformed('a number of too many bytes');
+      if (factor > 2 ** 49) throw this.#malformed('varint longer than 8 bytes');
     }
-    if (!Number.isSafeInteger(value)) throw this.#malformed('a number beyond 2^53');
+    if (!Number.isSafeInteger(value)) throw this.#malformed('varint above 2^53 - 1');
     return value;
   }
 
@@ -80,20 +80,20 @@ export class ByteReader {
 
   utf8(maxBytes: number): string {
     const sizeBytes = this.count();
-    if (sizeBytes > maxBytes) throw this.#malformed(`a text of ${sizeBytes} bytes`);
+    if (sizeBytes > maxBytes) throw this.#malformed(`oversized string (${sizeBytes} bytes, limit ${maxBytes})`);
     this.#demand(sizeBytes);
     if (sizeBytes <= shortMaxBytes && this.#isAscii(sizeBytes)) return this.latin1(sizeBytes);
     try {
       return decoder.decode(this.raw(sizeBytes));
     } catch (error) {
       if (!(error instanceof TypeError)) throw error;
-      throw this.#malformed('a text that is not UTF-8');
+      throw this.#malformed('invalid UTF-8');
     }
   }
 
-  /** Nothing may follow what was read. */
+  /** Throws if any input is left. */
   end(): void {
-    if (!this.isAtEnd) throw this.#malformed(`${this.remainingBytes} bytes too many`);
+    if (!this.isAtEnd) throw this.#malformed(`${this.remainingBytes} trailing bytes`);
   }
 
   #isAscii(sizeBytes: number): boolean {
@@ -104,7 +104,7 @@ export class ByteReader {
   }
 
   #demand(sizeBytes: number): void {
-    if (sizeBytes > this.remainingBytes) throw this.#malformed('an end too early');
+    if (sizeBytes > this.remainingBytes) throw this.#malformed('unexpected end of input');
   }
 
   #malformed(what: string): MalformedBytes {

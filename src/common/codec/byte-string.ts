@@ -1,10 +1,10 @@
 /**
- * Bytes as a string of as many characters, each below 256. Such strings compare in the order of
- * their bytes, cannot be changed, and cost V8 one byte per byte and no second object.
+ * Binary data as a Latin-1 string, one character per byte. Unlike Buffers, these strings are
+ * immutable, compare in byte order and need no second heap object.
  */
 export type ByteString = string & { readonly __bytes: never };
 
-/** The same memory, with what Buffers can do. */
+/** Returns a Buffer view of the bytes without copying them. */
 export const asBuffer = (bytes: Uint8Array): Buffer =>
   Buffer.isBuffer(bytes) ? bytes : Buffer.from(bytes.buffer, bytes.byteOffset, bytes.length);
 
@@ -13,45 +13,45 @@ export const byteStringOf = (bytes: Uint8Array): ByteString =>
 
 export const bytesOf = (text: ByteString): Buffer => Buffer.from(text, 'latin1');
 
-/** The bytes of a text in UTF-8: most texts have a byte for each character, and are their own. */
+/** Encodes a string as UTF-8. ASCII strings need no conversion. */
 export const utf8BytesOf = (text: string): ByteString =>
   Buffer.byteLength(text) === text.length
     ? (text as ByteString)
     : byteStringOf(Buffer.from(text, 'utf8'));
 
-/** The text that bytes hold in UTF-8; they are not copied for it. */
+/** Decodes UTF-8 bytes without an intermediate copy. */
 export const textInUtf8 = (bytes: Uint8Array): string => asBuffer(bytes).toString('utf8');
 
-/** As much of a text as fits into so many bytes of UTF-8. */
+/** Returns the longest prefix of `text` that fits into `maxBytes` of UTF-8. */
 export function cutText(text: string, maxBytes: number): string {
   const bytes = Buffer.from(text, 'utf8');
   if (bytes.length <= maxBytes) return text;
-  // Half a character at the end would grow to three bytes.
+  // A split character decodes to U+FFFD, whose three bytes could exceed the limit.
   return bytes.toString('utf8', 0, maxBytes).replace(/\uFFFD$/, '');
 }
 
-/** As much of the end of a text as fits into so many bytes of UTF-8. */
+/** Returns the longest suffix of `text` that fits into `maxBytes` of UTF-8. */
 export function textEnd(text: string, maxBytes: number): string {
   const bytes = Buffer.from(text, 'utf8');
   if (bytes.length <= maxBytes) return text;
-  // What is left of a character that was cut begins with bytes that none begins with.
+  // The continuation bytes of a split character decode to U+FFFD.
   return bytes.toString('utf8', bytes.length - maxBytes).replace(/^\uFFFD+/, '');
 }
 
-/** The text that bytes in UTF-8 stand for; what is none of it stands there as U+FFFD. */
+/** Decodes a ByteString as UTF-8. Invalid sequences become U+FFFD. */
 export const textOf = (bytes: ByteString): string =>
   Buffer.byteLength(bytes) === bytes.length ? bytes : bytesOf(bytes).toString('utf8');
 
-/** Whether a value of the log is such a string, as far as it can be told. */
+/** Whether `value` is a string of at most `lengthMax` characters, all below 256. */
 export const isByteString = (value: unknown, lengthMax: number): value is ByteString =>
   typeof value === 'string' && value.length <= lengthMax && !/[\u0100-\uffff]/.test(value);
 
-/** The end of the range that holds this key alone. */
+/** Returns the exclusive end of the range that contains only `key`. */
 export const endOfKey = (key: ByteString): ByteString => `${key}\0` as ByteString;
 
 /**
- * The first key behind all that have the prefix: its last byte below 255 is one greater, and what
- * follows it is left out. Empty, which means no end, when there is no such byte.
+ * Returns the exclusive end of the range of keys with `prefix`, by incrementing its last byte below
+ * 255 and dropping the rest. Returns '' (unbounded) if there is no such byte.
  */
 export function endOfPrefix(prefix: ByteString): ByteString {
   let length = prefix.length;

@@ -1,16 +1,16 @@
 const initialBytes = 256;
 const noBytes = new Uint8Array();
-/** More than a writer that is used again may hold on to. */
+/** A reused writer releases its buffer if it has grown beyond this size. */
 const reusedMaxBytes = 1024 * 1024;
-/** To write a text of so many characters here takes less time than to call what V8 has for it. */
+/** Up to this length, a loop copies a string faster than `Buffer.write` does. */
 const shortMaxLength = 24;
 
-/** Somebody wants to write what has no place in its shape: empty, too long, or no such number. */
+/** A value cannot be encoded because it violates the codec's constraints. */
 export class UnfitValue extends RangeError {
   override readonly name = 'UnfitValue';
 }
 
-/** Bytes that grow at their end. */
+/** A growable buffer for binary encoding. */
 export class ByteWriter {
   #bytes: Buffer;
   #length = 0;
@@ -23,17 +23,17 @@ export class ByteWriter {
     return this.#length;
   }
 
-  /** What was written; the writer is not used any more. */
+  /** Returns a view of the written bytes. It is valid until the writer is reused. */
   finish(): Buffer {
     return this.#bytes.subarray(0, this.#length);
   }
 
-  /** A copy of what was written, of its own size; the writer begins anew. */
+  /** Returns a copy of the written bytes and resets the writer. */
   take(): Buffer {
     return this.takeBehind(noBytes);
   }
 
-  /** The same, behind `front`. */
+  /** Like `take`, but prepends `prefix`. */
   takeBehind(front: Uint8Array): Buffer {
     const copy = Buffer.allocUnsafe(front.length + this.#length);
     if (front.length > 0) copy.set(front);
@@ -43,7 +43,7 @@ export class ByteWriter {
     return copy;
   }
 
-  /** Begins anew in the same memory: what `finish` gave is not used any more. */
+  /** Resets the writer and reuses its buffer, which invalidates the result of `finish`. */
   clear(): void {
     this.#length = 0;
   }
@@ -54,11 +54,11 @@ export class ByteWriter {
     this.#length += 1;
   }
 
-  /** A whole number from 0 on, in 7 bits per byte, the lowest first. */
+  /** Writes a non-negative integer as a varint (LEB128). */
   count(value: number): void {
-    // What lies beyond, or between, no double holds, or no reader would read.
+    // Other numbers would not survive a round trip.
     if (!(value >= 0 && Number.isSafeInteger(value)))
-      throw new UnfitValue(`${value} cannot be written`);
+      throw new UnfitValue(`cannot encode ${value}: expected a non-negative safe integer`);
     this.#reserve(8);
     let rest = value;
     while (rest >= 0x80) {
@@ -76,14 +76,14 @@ export class ByteWriter {
     this.#length += 8;
   }
 
-  /** Bytes as they are; their length is the reader's affair. */
+  /** Writes bytes without a length prefix. */
   raw(bytes: Uint8Array): void {
     this.#reserve(bytes.length);
     this.#bytes.set(bytes, this.#length);
     this.#length += bytes.length;
   }
 
-  /** A text of characters below 256, one byte each, without its length. */
+  /** Writes one byte per character, without a length prefix. */
   latin1(text: string): void {
     const { length } = text;
     this.#reserve(length);
@@ -96,12 +96,12 @@ export class ByteWriter {
     this.#length += length;
   }
 
-  /** A text in UTF-8, behind its length in bytes, which is at most `maxBytes`. */
+  /** Writes a length-prefixed UTF-8 string of at most `maxBytes`. */
   utf8(text: string, maxBytes = Number.MAX_SAFE_INTEGER): void {
     const isPlain = text.length <= shortMaxLength && isAscii(text);
     const sizeBytes = isPlain ? text.length : Buffer.byteLength(text);
     if (sizeBytes > maxBytes)
-      throw new UnfitValue(`a text of ${sizeBytes} bytes cannot be written`);
+      throw new UnfitValue(`cannot encode a string of ${sizeBytes} bytes: the limit is ${maxBytes}`);
     this.count(sizeBytes);
     if (isPlain) {
       this.latin1(text);

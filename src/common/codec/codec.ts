@@ -3,34 +3,34 @@ import { ByteWriter, UnfitValue } from './byte-writer.ts';
 import type { Layout } from './layout.ts';
 
 /**
- * How values of a kind are written as bytes, and read again.
+ * Encodes and decodes values of one type.
  *
- * A log entry stays for ever and is read on every server: so reading answers for any bytes, alike
- * everywhere. There is one way to write each value, and `read` refuses every other one, whatever is
- * out of bounds included: who has read a value need not check it again. And `write` refuses what
- * `read` would: an entry that nobody can read would stop every server of the cluster for good.
+ * Every server decodes every log entry, so `read` must be deterministic for any input. Each value
+ * has exactly one encoding; `read` rejects all others and any value out of bounds, so callers need
+ * not validate again. `write` rejects whatever `read` would, because an undecodable entry would
+ * permanently stop every server.
  */
 export type Shape<Value> = {
   readonly layout?: Layout;
-  /** Throws UnfitValue. */
+  /** Throws an EncodeError for an invalid value. */
   write(writer: ByteWriter, value: Value): void;
   /** Throws MalformedBytes. */
   read(reader: ByteReader): Value;
 };
 
-/** The values of a shape. */
+/** The type of the values that a codec encodes. */
 export type ValueOf<S> = S extends Shape<infer Value> ? Value : never;
 
 export type FieldShapes = Readonly<Record<string, Shape<unknown>>>;
-/** An object with a value for each field. */
+/** The object type that a record of field codecs describes. */
 export type ValuesOf<Fields> = { readonly [Name in keyof Fields]: ValueOf<Fields[Name]> };
 
-/** Has grown to what is usual: a writer of its own for each value would have to grow each time. */
+/** Reused between calls, so that its buffer does not have to grow for every value. */
 let spare: ByteWriter | undefined;
 
 export function encode<Value>(shape: Shape<Value>, value: Value): Buffer {
   const writer = spare ?? new ByteWriter();
-  // Until it is free again, whoever else encodes takes another one; after a throw it is not.
+  // A nested call gets its own writer, and a partly filled writer is discarded after a throw.
   spare = undefined;
   shape.write(writer, value);
   const bytes = writer.take();
@@ -38,7 +38,7 @@ export function encode<Value>(shape: Shape<Value>, value: Value): Buffer {
   return bytes;
 }
 
-/** The value that all of the bytes stand for. Throws MalformedBytes. */
+/** Decodes a value that spans all of `bytes`. Throws MalformedBytes. */
 export function decode<Value>(shape: Shape<Value>, bytes: Uint8Array): Value {
   const reader = new ByteReader(bytes);
   const value = shape.read(reader);
@@ -46,12 +46,12 @@ export function decode<Value>(shape: Shape<Value>, bytes: Uint8Array): Value {
   return value;
 }
 
-/** Refuses what is to be written unless it is fit. */
+/** Throws an EncodeError unless the value to encode is valid. */
 export function demandFit(isFit: boolean, what: string): void {
-  if (!isFit) throw new UnfitValue(`${what} cannot be written`);
+  if (!isFit) throw new UnfitValue(`cannot encode the value: ${what}`);
 }
 
-/** Refuses what was read unless it is fit. */
+/** Throws MalformedBytes unless the decoded value is valid. */
 export function demand(isFit: boolean, what: string): void {
   if (!isFit) throw new MalformedBytes(what);
 }

@@ -1,11 +1,11 @@
 import { endOfString, splitJsonArray, trimJson } from './split-json-array.ts';
 
 /**
- * The value of a member of a JSON object, as the bytes that it was written with; of several with
- * the same name the last one counts, as for every reader of JSON. The bytes must be valid JSON.
+ * Returns the original bytes of a member's value in a valid JSON object. If the name is repeated,
+ * the last member wins, as in `JSON.parse`.
  */
 export function jsonMember(object: Uint8Array, name: string): Uint8Array | undefined {
-  // Commas part the members of an object as they part the elements of an array.
+  // The array splitter also works for objects, because both are comma-separated.
   for (const member of splitJsonArray(object).reverse()) {
     const end = endOfString(member, 0) + 1;
     if (JSON.parse(Buffer.from(member.subarray(0, end)).toString('utf8')) !== name) continue;

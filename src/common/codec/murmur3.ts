@@ -16,9 +16,9 @@ function finished(word: number): number {
 }
 
 /**
- * 128 bits that stand for a text: MurmurHash3 (x86, 128 bits, seed 0) of its UTF-16 bytes, as four
- * words. Two texts of people's choice never meet by chance. Who sets out to make two that do can
- * only take the one for the other in what he was free to send anyway.
+ * MurmurHash3 (x86, 128 bits, seed 0) of a string's UTF-16 bytes, as four 32-bit words. Accidental
+ * collisions are negligible. A deliberate collision only confuses two inputs that the client could
+ * have sent anyway.
  */
 export function hashOf(text: string): readonly [number, number, number, number] {
   let h1 = 0;
@@ -39,7 +39,7 @@ export function hashOf(text: string): readonly [number, number, number, number] 
     h4 ^= Math.imul(rotated(Math.imul(word(at + 6), c4), 18), c1);
     h4 = (Math.imul(rotated(h4, 13) + h1, 5) + 0x32ac3b17) | 0;
   }
-  // What is left of the text fills no block; past its end are zeros, which change nothing.
+  // Mix in the final partial block. Zero padding does not affect the hash.
   h4 ^= Math.imul(rotated(Math.imul(word(at + 6), c4), 18), c1);
   h3 ^= Math.imul(rotated(Math.imul(word(at + 4), c3), 17), c4);
   h2 ^= Math.imul(rotated(Math.imul(word(at + 2), c2), 16), c3);

@@ -9,8 +9,8 @@ const isSpace = (byte: number | undefined): boolean =>
   byte === 0x20 || byte === 0x0a || byte === 0x0d || byte === 0x09;
 
 /**
- * The elements of a JSON array, each as the bytes that it was written with: numbers that no double
- * can hold, repeated keys and spaces survive. The bytes must be valid JSON.
+ * Splits a valid JSON array into the original bytes of its elements, which preserves large numbers,
+ * duplicate keys and inner whitespace.
  */
 export function splitJsonArray(bytes: Uint8Array): Uint8Array[] {
   const bounds = separators(bytes);
@@ -20,9 +20,9 @@ export function splitJsonArray(bytes: Uint8Array): Uint8Array[] {
   });
 }
 
-/** Where the outermost array opens, its commas, and where it closes. */
+/** Returns the offsets of the outermost array's brackets and commas. */
 function separators(text: Uint8Array): number[] {
-  // A Buffer searches with memchr, a plain array byte by byte.
+  // `Buffer.indexOf` uses memchr and is faster than `Uint8Array.indexOf`.
   const bytes = asBuffer(text);
   const places: number[] = [];
   let depth = 0;
@@ -37,10 +37,10 @@ function separators(text: Uint8Array): number[] {
   return places;
 }
 
-/** Beyond this many bytes the engine finds a quote faster than a loop does. */
+/** Beyond this many bytes, `indexOf` finds a quote faster than a loop does. */
 const nearBytes = 32;
 
-/** The place of the quote that ends the string which begins at `start`. */
+/** Returns the offset of the closing quote of the string that opens at `start`. */
 export function endOfString(bytes: Uint8Array, start: number): number {
   const near = Math.min(bytes.length, start + nearBytes);
   let place = start + 1;
@@ -48,21 +48,21 @@ export function endOfString(bytes: Uint8Array, start: number): number {
   return place < near ? place : endOfLongString(bytes, place);
 }
 
-/** `from` is where a character begins: a backslash before it belongs to another. */
+/** Finds the closing quote with `indexOf`. `from` must not be inside an escape sequence. */
 function endOfLongString(bytes: Uint8Array, from: number): number {
   for (let begin = from; begin < bytes.length; ) {
     const end = bytes.indexOf(quote, begin);
     if (end < 0) break;
     let place = end;
     while (place > begin && bytes[place - 1] === backslash) place -= 1;
-    // Backslashes stand for themselves in pairs; a single one is left for the quote.
+    // The quote is escaped only if an odd number of backslashes precedes it.
     if ((end - place) % 2 === 0) return end;
     begin = end + 1;
   }
   return bytes.length;
 }
 
-/** Without the spaces around it. */
+/** Removes leading and trailing JSON whitespace without copying. */
 export function trimJson(bytes: Uint8Array): Uint8Array {
   let begin = 0;
   let end = bytes.length;

@@ -1,8 +1,8 @@
 import type { ByteReader } from './byte-reader.ts';
 
 /*
- * UUIDs as 16 bytes and as their usual text, by hand: every batch and every lease holder has one,
- * and to take them to pieces with a regular expression costs more than all the rest of a put.
+ * Converts UUIDs between text and 16 bytes. Every batch has a UUID, and parsing it with a regular
+ * expression would cost more than the rest of a put.
  */
 
 const uuidBytes = 16;
@@ -12,7 +12,7 @@ const isDashAt = (place: number): boolean =>
   place === 8 || place === 13 || place === 18 || place === 23;
 
 const digits = '0123456789abcdef';
-/** The value of a digit by its character, 255 for what is none; capital letters are none. */
+/** Maps a character code to its value as a lowercase hex digit, or to 255. */
 const digitValues = new Uint8Array(128).fill(255);
 for (const [value, digit] of [...digits].entries()) digitValues[digit.charCodeAt(0)] = value;
 const digitCodes = Uint8Array.from(digits, digit => digit.charCodeAt(0));
@@ -20,7 +20,7 @@ const digitCodes = Uint8Array.from(digits, digit => digit.charCodeAt(0));
 const bytes = new Uint8Array(uuidBytes);
 const text = Buffer.alloc(textLength, dash);
 
-/** The bytes of a UUID in lower case, until the next call; undefined for any other text. */
+/** Parses a lowercase UUID, or returns undefined. The next call overwrites the returned bytes. */
 export function bytesOfUuid(uuid: string): Uint8Array | undefined {
   if (uuid.length !== textLength) return undefined;
   let at = 0;
@@ -40,7 +40,7 @@ export function bytesOfUuid(uuid: string): Uint8Array | undefined {
   return bytes;
 }
 
-/** The UUID whose bytes come next. */
+/** Reads 16 bytes and formats them as a UUID. */
 export function readUuid(reader: ByteReader): string {
   let place = 0;
   for (let at = 0; at < uuidBytes; at += 1) {

@@ -1,6 +1,6 @@
 /**
- * The first place in `[from, end)` at which it holds, or `end`; where it holds at a place, it holds
- * at all that come later. Found in O(log n) questions.
+ * Returns the first index in `[from, end)` that satisfies `predicate`, or `end`. Once the predicate
+ * is true, it must be true for all later indexes.
  */
 export function firstWhere(from: number, end: number, holds: (place: number) => boolean): number {
   let low = from;

@@ -12,14 +12,14 @@ import {
 } from './btree-node.ts';
 import { joined } from './btree-update.ts';
 
-/* Many entries at once: every node is copied once, however many of them lie below it. */
+/* Bulk B+ tree operations, which copy each affected node only once. */
 
 export type TreeEntry<Value> = readonly [string, Value];
 
-/** Keys that ascend, of which those from one place to another belong below a node. */
+/** The range `[first, end)` of an ascending array of keys. */
 type Stretch = { readonly keys: readonly string[]; readonly first: number; readonly end: number };
 
-/** With entries, which are given by their keys, each once, and their values. */
+/** Inserts sorted, unique keys with their values. Returns the branches that replace `branch`. */
 export function insertAll<Value>(
   branch: Branch<Value>,
   coming: Stretch,
@@ -35,7 +35,7 @@ export function insertAll<Value>(
   return innersOf(made);
 }
 
-/** The children of a node, each with what belongs below it. */
+/** Yields each child of a node with the slice of keys that belongs in it. */
 function* parted<Value>(
   from: string,
   node: Inner<Value>,
@@ -73,7 +73,7 @@ const entryAt = <Value>({ keys, values }: Leaf<Value>, place: number): TreeEntry
   values[place] as Value,
 ];
 
-/** Leaves of entries that ascend, as full as they can be; no more of the entries is held. */
+/** Packs sorted entries into full leaves, without buffering the input. */
 export function fullLeaves<Value>(entries: Iterable<TreeEntry<Value>>): Branch<Value>[] {
   const leaves: Branch<Value>[] = [];
   let keys: string[] = [];
@@ -92,7 +92,7 @@ export function fullLeaves<Value>(entries: Iterable<TreeEntry<Value>>): Branch<V
   return leaves;
 }
 
-/** Leaves of these entries; the first begins at `from`. */
+/** Distributes entries evenly over leaves. `from` is the lower bound of the first leaf. */
 function leavesOf<Value>(from: string, entries: readonly TreeEntry<Value>[]): Branch<Value>[] {
   return evenParts(entries).map((part, place) => {
     const keys = part.map(([key]) => key);
@@ -105,8 +105,8 @@ function leavesOf<Value>(from: string, entries: readonly TreeEntry<Value>[]): Br
 }
 
 /**
- * Without keys that ascend; those that are not there do no harm. What was under the others is
- * appended to `taken`. Empty when nothing is left.
+ * Removes sorted keys, ignoring missing ones, and appends their entries to `removed`. Returns the
+ * remaining branches, if any.
  */
 export function removeAll<Value>(
   branch: Branch<Value>,
@@ -146,14 +146,14 @@ function restOf<Value>(
   return rest.length === 0 ? [] : [{ from, node: leafOf(rest, values) }];
 }
 
-/** As `lowerBound`, for a place that is most often near: found in steps that double. */
+/** `lowerBound` with exponential search, for a result that is usually close to `from`. */
 function boundNear(keys: readonly string[], key: string, from: number): number {
   let step = 1;
   while ((keys[from + step] ?? key) < key) step *= 2;
   return lowerBound(keys, key, from, Math.min(keys.length, from + step));
 }
 
-/** Without what lies from `start` on and below `end`. Empty when nothing is left. */
+/** Removes the keys in `[start, end)`. Returns the remaining branches, if any. */
 export function removeRange<Value>(
   { from, node }: Branch<Value>,
   start: string,
@@ -161,7 +161,7 @@ export function removeRange<Value>(
 ): Branch<Value>[] {
   if (node.children === undefined) return cutLeaf(from, node, start, end);
   const made: Branch<Value>[] = [];
-  // The children at both ends of the range are cut; those between them go as they are.
+  // Trim the children at both ends of the range, and drop those in between.
   const ends = [childPlace(node, start), childPlace(node, end)] as const;
   for (const [place, child] of node.children.entries()) {
     if (place > ends[0] && place < ends[1]) continue;
@@ -184,7 +184,7 @@ function cutLeaf<Value>(
   return keys.length === 0 ? [] : [{ from, node: leafOf(keys, values) }];
 }
 
-/** Appends a branch; a small one joins the one before. */
+/** Appends a branch, merging it with the previous one if either is underfull and both fit. */
 function add<Value>(branches: Branch<Value>[], branch: Branch<Value>): void {
   const last = branches.at(-1);
   const lengths = [branch, last ?? branch].map(({ node }) => node.keys.length);

@@ -1,13 +1,13 @@
 import { childPlace, type Node } from './btree-node.ts';
 
-/** An entry that two versions of a tree do not have in common. */
+/** An entry that was added, changed or removed between two versions of a tree. */
 export type Difference<Value> = {
   readonly key: string;
   readonly before: Value | undefined;
   readonly after: Value | undefined;
 };
 
-/** What is in one tree and not, as the same object, in the other. */
+/** Yields the entries that differ between two trees. Values are compared by identity. */
 export function* differencesOf<Value>(
   before: Node<Value>,
   after: Node<Value>,
@@ -23,7 +23,7 @@ export function* differencesOf<Value>(
   }
 }
 
-/** The entries of all leaves that the other tree has not got too. */
+/** Returns the entries of all leaves that are not shared with the other tree. */
 function entriesOutside<Value>(root: Node<Value>, other: Node<Value>): [string, Value][] {
   const otherHeight = heightOf(other);
   const entries: [string, Value][] = [];
@@ -39,7 +39,7 @@ function entriesOutside<Value>(root: Node<Value>, other: Node<Value>): [string, 
   return entries;
 }
 
-/** The node so many steps below the root, on the way to the key. */
+/** Returns the node at depth `steps` on the path to `key`. */
 function nodeAt<Value>(root: Node<Value>, steps: number, key: string): Node<Value> | undefined {
   if (steps < 0) return undefined;
   let node: Node<Value> | undefined = root;

@@ -2,7 +2,7 @@ import { childPlace, type Inner, type Leaf, lowerBound, type Node } from './btre
 
 type Step<Value> = { readonly node: Inner<Value>; place: number };
 
-/** The leaves from that on in which `start` is or would be. */
+/** Yields leaves in ascending order, from the one in which `start` belongs. */
 export function* leavesFrom<Value>(root: Node<Value>, start: string): Generator<Leaf<Value>> {
   const path: Step<Value>[] = [];
   let node: Node<Value> | undefined = root;
@@ -21,7 +21,7 @@ export function* leavesFrom<Value>(root: Node<Value>, start: string): Generator<
   }
 }
 
-/** The leaves from the one with the last key below `end` backwards; without it, from the last. */
+/** Yields leaves in descending order, from the last key below `end` (default: the last leaf). */
 export function* leavesBefore<Value>(
   root: Node<Value>,
   end: string | undefined,

@@ -1,4 +1,4 @@
-/** Entries of a leaf and children of an inner node. More split it, far fewer join it. */
+/** A node is split above `nodeMax` entries or children, and merged below `nodeMin`. */
 export const nodeMax = 32;
 export const nodeMin = 8;
 
@@ -6,20 +6,20 @@ export type Leaf<Value> = {
   readonly keys: readonly string[];
   readonly values: readonly Value[];
   readonly children: undefined;
-  /** Entries in and below the node. */
+  /** Number of entries in this subtree. */
   readonly size: number;
 };
 export type Inner<Value> = {
-  /** What is below a child is not less than its key here; the first one is never compared. */
+  /** `keys[i]` is a lower bound for the keys in `children[i]`. Lookups do not rely on `keys[0]`. */
   readonly keys: readonly string[];
   readonly values: undefined;
   readonly children: readonly Node<Value>[];
   readonly size: number;
 };
-/** A node of a B+ tree. It never changes: a change of the tree copies the nodes on its path. */
+/** An immutable B+ tree node. An update copies the nodes on the path from the root. */
 export type Node<Value> = Leaf<Value> | Inner<Value>;
 
-/** A node with what nothing below it is less than. */
+/** A node with an inclusive lower bound for its keys. */
 export type Branch<Value> = { readonly from: string; readonly node: Node<Value> };
 
 export const leafOf = <Value>(keys: readonly string[], values: readonly Value[]): Leaf<Value> => ({
@@ -39,8 +39,8 @@ export function innerOf<Value>(
 }
 
 /**
- * The place of the first key in `[from, end)` that is not below `key`. It does not share
- * `firstWhere`: a call per comparison makes each look into a large map a quarter dearer.
+ * Returns the first index in `[from, end)` whose key is at least `key`. This duplicates
+ * `binarySearch`, because a callback per comparison makes lookups in large maps 25% slower.
  */
 export function lowerBound(
   keys: readonly string[],
@@ -58,20 +58,20 @@ export function lowerBound(
   return low;
 }
 
-/** The child below which `key` is, or would be. */
+/** Returns the index of the child in which `key` belongs. */
 export function childPlace<Value>({ keys }: Inner<Value>, key: string): number {
   const place = lowerBound(keys, key);
   return keys[place] === key ? place : Math.max(0, place - 1);
 }
 
-/** Puts branches of one level under as few levels as they need. */
+/** Builds a tree of minimal height over branches of one level. */
 export function rootOf<Value>(branches: readonly Branch<Value>[]): Node<Value> {
   let level = branches;
   while (level.length > 1) level = innersOf(level);
   return lowered(level[0]?.node ?? leafOf([], []));
 }
 
-/** Branches of one level under nodes of the next. */
+/** Groups branches of one level under new parent nodes. */
 export function innersOf<Value>(branches: readonly Branch<Value>[]): Branch<Value>[] {
   const above: Branch<Value>[] = [];
   for (const part of evenParts(branches)) {
@@ -82,7 +82,7 @@ export function innersOf<Value>(branches: readonly Branch<Value>[]): Branch<Valu
   return above;
 }
 
-/** As few parts as hold all items, each about as large as the others. */
+/** Splits items evenly into the fewest parts of at most `nodeMax` items. */
 export function evenParts<Item>(items: readonly Item[]): (readonly Item[])[] {
   const count = Math.ceil(items.length / nodeMax);
   const parts: (readonly Item[])[] = [];
@@ -93,7 +93,7 @@ export function evenParts<Item>(items: readonly Item[]): (readonly Item[])[] {
   return parts;
 }
 
-/** A root with a single child is not needed. */
+/** Removes root nodes that have only one child. */
 export function lowered<Value>(root: Node<Value>): Node<Value> {
   let node = root;
   while (node.children !== undefined && node.children.length <= 1) {
@@ -102,7 +102,7 @@ export function lowered<Value>(root: Node<Value>): Node<Value> {
   return node;
 }
 
-/** How many keys are below `key`. */
+/** Returns the number of keys less than `key`. */
 export function rankOf<Value>(root: Node<Value>, key: string): number {
   let below = 0;
   let node = root;

@@ -11,14 +11,14 @@ import {
 } from './btree-node.ts';
 
 /*
- * One entry more, or one less. The keys of a node are shared by its next version where only a child
- * or a value of it is another one.
+ * Single-key insertion and removal. A copied node shares its key array with the original if only a
+ * child or a value changed.
  */
 
-/** A node that had to be split. */
+/** The two nodes that result from a split. */
 export class Halves<Value> {
   readonly left: Node<Value>;
-  /** What nothing in the right half is less than. */
+  /** Inclusive lower bound for the keys in `right`. */
   readonly from: string;
   readonly right: Node<Value>;
 
@@ -29,7 +29,7 @@ export class Halves<Value> {
   }
 }
 
-/** Keys that come in ascending order leave full nodes behind. */
+/** An uneven split keeps nodes mostly full when keys are inserted in ascending order. */
 const splitPlace = nodeMax - nodeMin;
 
 function replaced<T>(items: readonly T[], place: number, item: T): T[] {
@@ -38,7 +38,7 @@ function replaced<T>(items: readonly T[], place: number, item: T): T[] {
   return copy;
 }
 
-/* Not `slice` and `push`: an array that was pushed to keeps room for half as much again. */
+/* `toSpliced` allocates exactly; `push` would reserve 50% spare capacity. */
 const inserted = <T>(items: readonly T[], place: number, item: T): T[] =>
   items.toSpliced(place, 0, item);
 const removed = <T>(items: readonly T[], place: number): T[] => items.toSpliced(place, 1);
@@ -85,7 +85,7 @@ function insertInLeaf<Value>(
   );
 }
 
-/** The node itself when the key is not there. */
+/** Removes a key. Returns the same node if the key does not exist. */
 export function remove<Value>(node: Node<Value>, key: string): Node<Value> {
   if (node.children === undefined) {
     const place = lowerBound(node.keys, key);
@@ -99,7 +99,7 @@ export function remove<Value>(node: Node<Value>, key: string): Node<Value> {
   return made === child ? node : withSmallerChild(node, place, made);
 }
 
-/** Puts a child that has lost an entry in its place; a small one joins its neighbour. */
+/** Replaces a child that lost an entry, merging it with a sibling if it is underfull. */
 function withSmallerChild<Value>(
   { keys, children, size }: Inner<Value>,
   place: number,
@@ -123,7 +123,7 @@ function withSmallerChild<Value>(
   return { keys, values: undefined, children: replaced(children, place, child), size: size - 1 };
 }
 
-/** Two neighbours of one level; nothing in the right one is less than `from`. */
+/** Merges two adjacent siblings. `from` is the lower bound for the keys in `right`. */
 export function joined<Value>(left: Node<Value>, from: string, right: Node<Value>): Node<Value> {
   if (left.children !== undefined && right.children !== undefined) {
     const keys = [...left.keys, from, ...right.keys.slice(1)];

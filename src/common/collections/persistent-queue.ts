@@ -1,20 +1,20 @@
-/** Items of a chunk. A chunk is copied by whoever appends to a version that is not the newest. */
+/** Items per chunk. Appending to an older version copies the last chunk. */
 const chunkLength = 512;
 
 /**
- * Items under consecutive places, appended at one end and dropped at the other, whose versions
- * share their parts: to hold one is to hold it for ever, and costs nothing.
+ * An immutable queue whose items have consecutive indexes. Versions share their chunks, so keeping
+ * a snapshot is cheap.
  *
- * A chunk may hold more items than a version knows of, appended by a later one. So to append to the
- * newest version, which is what happens, copies nothing.
+ * A shared chunk may contain items beyond a version's `end`, which that version ignores. Appending
+ * to the newest version therefore copies no items.
  */
 export class Sequence<Item> {
-  /** The place of the first item that is kept. */
+  /** Index of the first retained item. */
   readonly first: number;
-  /** The place that the next item gets. */
+  /** Index that the next appended item gets. */
   readonly end: number;
   readonly #chunks: readonly Item[][];
-  /** The place of the first item of the first chunk. */
+  /** Index of the first slot of the first chunk. */
   readonly #base: number;
 
   private constructor(
@@ -27,7 +27,7 @@ export class Sequence<Item> {
     this.#chunks = chunks;
   }
 
-  /** Without items; the first one gets this place. */
+  /** Creates an empty queue whose first item will have the index `first`. */
   static emptyAt<Item>(first: number): Sequence<Item> {
     return new Sequence<Item>({ first, end: first, base: first }, []);
   }
@@ -36,7 +36,7 @@ export class Sequence<Item> {
     return this.end - this.first;
   }
 
-  /** Undefined for a place whose item is dropped, or not there yet. */
+  /** Returns undefined if the item was dropped or has not been appended yet. */
   get(place: number): Item | undefined {
     if (place < this.first || place >= this.end) return undefined;
     const offset = place - this.#base;
@@ -56,7 +56,7 @@ export class Sequence<Item> {
     return new Sequence(bounds, this.#chunks.with(-1, copy));
   }
 
-  /** Without the items before a place. */
+  /** Returns a queue without the items before `index`. */
   from(place: number): Sequence<Item> {
     const first = Math.min(Math.max(place, this.first), this.end);
     if (first === this.end) return Sequence.emptyAt(first);
@@ -68,7 +68,7 @@ export class Sequence<Item> {
     return new Sequence({ first, end: this.end, base }, [cleared, ...rest]);
   }
 
-  /** The items from a place on, or all. */
+  /** Yields the items from `index` (default: the first) to the end. */
   *items(place = this.first): Generator<Item> {
     for (let at = Math.max(place, this.first); at < this.end; at += 1) {
       yield this.get(at) as Item;

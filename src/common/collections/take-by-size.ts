@@ -1,6 +1,6 @@
 /**
- * The end of those, from a place on, that together have at most so many bytes. At least one, if
- * there is one: whoever takes a part at a time gets on even when the next item is larger.
+ * Returns the exclusive end of the longest run of items from `from` that fits into `maxBytes`. The
+ * first item is always included, so that an oversized item cannot block progress.
  */
 export function endOfFit<Item>(
   items: readonly Item[],

@@ -1,21 +1,21 @@
 import { Cron, CronDate, CronPattern } from 'croner';
 
-/** What people write as patterns; it knows the zones in which their clocks differ. */
+/** Evaluates cron patterns in a time zone. */
 export type Calendar = {
   /**
-   * The first moment behind one that fits a pattern of cron, in ms since 1970. Undefined: there is
-   * none, or nobody could read the pattern.
+   * Returns the first matching time after `afterMs`, in Unix milliseconds. Returns undefined if
+   * there is none or the pattern is invalid.
    */
   next(pattern: string, timezone: string, afterMs: number): number | undefined;
 };
 
-/** Of cron: five fields, six with seconds, seven with years; or a name such as `@daily`. */
+/** Five cron fields, six with seconds or seven with years, or a shortcut such as `@daily`. */
 const patternForm = /^(?:@\w+|\S+(?:\s+\S+){4,6})$/;
 
-/** The calendar of people, with the time zones that Node.js knows. */
+/** A calendar based on Croner and the time zone data of Node.js. */
 export const peoplesCalendar: Calendar = {
   next(pattern, timezone, afterMs) {
-    // A question mark would stand for the moment of reading, another one at each server.
+    // `?` can mean the time of parsing, which differs between servers.
     if (!patternForm.test(pattern) || pattern.includes('?')) return undefined;
     try {
       return (

@@ -2,9 +2,8 @@ import { mkdirSync, statSync } from 'node:fs';
 import { dirname } from 'node:path';
 
 /**
- * Makes the folder, and those above it, for nobody else to look into; true when it was not there.
- * Node's own recursive mkdir never returns where a folder that is there answers ENOENT to a new
- * one, as /proc does.
+ * Creates a directory and its parents with mode 0700. Returns false if it already existed. The
+ * recursive mkdir of Node.js loops forever if an existing parent reports ENOENT, as /proc does.
  */
 export function makeFolder(path: string): boolean {
   try {

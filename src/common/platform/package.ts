@@ -1,6 +1,6 @@
 import { existsSync, readFileSync } from 'node:fs';
 
-/** The folder of the package, wherever in it the build has put this file. */
+/** The package's root directory. It is searched for, because bundling moves this file. */
 export const packageRoot = folderWith('package.json', new URL('./', import.meta.url));
 
 const packageFile = new URL('package.json', packageRoot);

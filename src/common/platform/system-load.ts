@@ -2,10 +2,10 @@ import { readFileSync } from 'node:fs';
 import { availableParallelism, totalmem } from 'node:os';
 import { levelMax, mebibyte } from '../types.ts';
 
-/* How busy this machine is. */
+/* Measures the CPU and memory load of this machine. */
 
 const sampleEveryMs = 250;
-/** What was before counts for so much with each sample: two seconds back, a third of it is left. */
+/** Weight of the previous moving average. A sample decays to a third in two seconds. */
 const inertia = 0.87;
 const milli = 1000;
 
@@ -18,7 +18,7 @@ export type MachineLoad = {
 
 type Times = { readonly busy: number; readonly all: number };
 
-/** Since the start of the machine, in ticks of all processors. */
+/** Parses /proc/stat into busy and total ticks since boot, summed over all CPUs. */
 export function timesIn(stat: string): Times {
   const [, ...ticks] = stat.split('\n')[0]?.split(/\s+/).map(Number) ?? [];
   const [, , , idle = 0, waiting = 0] = ticks;
@@ -26,7 +26,7 @@ export function timesIn(stat: string): Times {
   return { busy: all - idle - waiting, all };
 }
 
-/** Of the memory, how much nobody could have without taking it from somebody. */
+/** Parses /proc/meminfo into the share of memory that is not available, in thousandths. */
 export function memoryMilleIn(meminfo: string): number {
   const of = (name: string): number =>
     Number(new RegExp(`^${name}:\\s+(\\d+)`, 'm').exec(meminfo)?.[1] ?? 0);
@@ -34,18 +34,18 @@ export function memoryMilleIn(meminfo: string): number {
   return total === 0 ? 0 : Math.round(milli * (1 - of('MemAvailable') / total));
 }
 
-/** From 1 to 10, both counting alike. */
+/** Maps the average of CPU and memory usage to a load level from 1 to 10. */
 export const levelOf = (cpuMille: number, memoryMille: number): number =>
   Math.min(levelMax, Math.max(1, Math.floor((cpuMille + memoryMille) / 200)));
 
-/** Samples four times a second, and smooths. */
+/** Keeps an exponential moving average of CPU usage, sampled four times per second. */
 export class LoadSampler {
   readonly #levelFile: string | undefined;
   readonly #timer: NodeJS.Timeout;
   #times: Times = read(timesIn, '/proc/stat') ?? { busy: 0, all: 0 };
   #cpuMille = 0;
 
-  /** A file with a number overrides what is measured, for tests and demonstrations. */
+  /** A number in `levelFile` overrides the measured load level, for tests and demonstrations. */
   constructor(levelFile: string | undefined) {
     this.#levelFile = levelFile;
     this.#timer = setInterval(() => this.#sample(), sampleEveryMs).unref();
