@@ -3,7 +3,7 @@ import { inFile, type Mutant, mutant } from './mutant.ts';
 const keeper = 'host/leases/lease-manager.ts';
 const checkpointer = 'host/leases/lease-checkpointer.ts';
 const table = 'machines/leases/lease-table.ts';
-const heap = 'common/collections/deadline-heap.ts';
+const heap = 'common/collections/min-heap.ts';
 const raiser = 'host/core/feature-level.ts';
 const admission = 'host/core/admission.ts';
 const upgrading = 'host/core/upgrading.ts';
@@ -84,13 +84,13 @@ export const keeperMutants: readonly Mutant[] = [
     'the heap ignores the right child when sifting down',
     inFile(
       heap,
-      'const isRight = b !== undefined && b.atMs < a.atMs;',
-      'const isRight = b?.atMs === -1;',
+      'right >= this.size',
+      'true',
     ),
   ),
   mutant(
     'the heap does not sift up',
-    inFile(heap, 'parent.atMs <= deadline.atMs', 'parent.atMs <= Infinity'),
+    inFile(heap, 'while (index > 0)', 'while (index < 0)'),
   ),
   mutant(
     'the feature level is proposed again after every entry',
