@@ -351,7 +351,7 @@ export class World {
     };
     const isDone = await this.#runUntil(this.#nowMs + patienceMs, isRaised);
     demand(isDone, 'liveness: the feature level did not rise after the upgrade');
-    this.#marks.note('level raised');
+    this.#marks.note('feature level raised');
   }
 
   async #demandNeighbour(): Promise<void> {

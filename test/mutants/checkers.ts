@@ -8,7 +8,7 @@ const lists = {
   host: () => import('./checkers/host.ts'),
   storage: () => import('./checkers/storage.ts'),
   machines: () => import('./checkers/machines.ts'),
-  doors: () => import('./checkers/doors.ts'),
+  gateway: () => import('./checkers/doors.ts'),
 };
 type List = keyof typeof lists;
 
@@ -28,8 +28,8 @@ const listOfFocus: Readonly<Record<string, List>> = {
   jobs: 'machines',
   services: 'machines',
   legacy: 'machines',
-  hands: 'doors',
-  gateway: 'doors',
+  textFiles: 'gateway',
+  gateway: 'gateway',
 };
 
 /** Returns whether mutants with this focus use dedicated checkers instead of the simulator. */

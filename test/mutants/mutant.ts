@@ -13,15 +13,15 @@ export type Mutant = {
   readonly focus?:
     | 'leases'
     | 'members'
-    | 'damage'
-    | 'copies'
+    | 'logLoss'
+    | 'rollback'
     | 'sleep'
     | 'machines'
     | 'keys'
     | 'jobs'
     | 'services'
     | 'fleet'
-    | 'hands'
+    | 'textFiles'
     | 'legacy'
     | 'gateway';
 };
@@ -47,5 +47,5 @@ export const memberMutant = aimedAt('members');
 export const machineMutant = aimedAt('machines');
 export const keyMutant = aimedAt('keys');
 export const sleepMutant = aimedAt('sleep');
-export const handMutant = aimedAt('hands');
+export const handMutant = aimedAt('textFiles');
 export const legacyMutant = aimedAt('legacy');

@@ -3,9 +3,9 @@ import { aimedAt, inFile, type Mutant } from './mutant.ts';
 const recovery = 'consensus/recovery/log-loss.ts';
 const outdated = 'consensus/recovery/rollback-detection.ts';
 
-const damageMutant = aimedAt('damage');
+const damageMutant = aimedAt('logLoss');
 
-const copyMutant = aimedAt('copies');
+const copyMutant = aimedAt('rollback');
 
 /** Mutants of recovery from log loss and of data directory rollback detection. */
 export const recoveryMutants: readonly Mutant[] = [

@@ -69,7 +69,7 @@ async function huntOne(
   const rooms = new Set(mutant.edits.map(({ file }) => file.split('/')[1]));
   const how = [mutant.focus ?? 'all', [...rooms].join()];
   if (witness !== undefined) how.push(String(witness));
-  const hunt = join(bench.folder, 'test/mutants/hunt.js');
+  const hunt = join(bench.folder, 'test/mutants/check-mutant.js');
   const { stdout } = await run(process.execPath, [hunt, ...how]);
   const { found, broken }: HuntResult = JSON.parse(stdout);
   return { found: (await isOurFault(found)) ? undefined : found, broken };

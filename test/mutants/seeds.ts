@@ -8,8 +8,8 @@ const hasFault = (seed: number, kind: FaultKind): boolean =>
 const aimed: Readonly<Record<string, (seed: number) => boolean>> = {
   leases: isAimedAtLeases,
   members: seed => optionsFor(seed).spareCount > 0,
-  damage: seed => hasFault(seed, 'loseLog'),
-  copies: seed => hasFault(seed, 'olderDisk'),
+  logLoss: seed => hasFault(seed, 'loseLog'),
+  rollback: seed => hasFault(seed, 'olderDisk'),
   sleep: seed => hasFault(seed, 'sleep'),
   fleet: seed => optionsFor(seed).workload.hasServices,
 };

@@ -11,7 +11,7 @@ const findingTimeouts = 20;
 export class DiskAge {
   readonly #owner: string;
   readonly #around: Surroundings;
-  #is: 'newest' | 'unknown' | 'found' | 'refused' = 'newest';
+  #is: 'intact' | 'undetected' | 'detected' | 'corrupt' = 'intact';
 
   constructor(owner: string, around: Surroundings) {
     this.#owner = owner;
@@ -20,33 +20,33 @@ export class DiskAge {
 
   /** Whether the directory is rolled back or corrupt, even if the server has not detected it. */
   get isOlder(): boolean {
-    return this.#is !== 'newest';
+    return this.#is !== 'intact';
   }
 
   get isUnknown(): boolean {
-    return this.#is === 'unknown';
+    return this.#is === 'undetected';
   }
 
   /** Whether the server has detected the problem and stopped. */
   get isFound(): boolean {
-    return this.#is === 'found' || this.#is === 'refused';
+    return this.#is === 'detected' || this.#is === 'corrupt';
   }
 
   get isRefused(): boolean {
-    return this.#is === 'refused';
+    return this.#is === 'corrupt';
   }
 
   refused(): void {
-    this.#is = 'refused';
-    this.#around.marks.note('damaged metadata were refused');
+    this.#is = 'corrupt';
+    this.#around.marks.note('corrupt metadata rejected');
   }
 
   putBack(): void {
-    this.#is = 'unknown';
+    this.#is = 'undetected';
   }
 
   wiped(): void {
-    this.#is = 'newest';
+    this.#is = 'intact';
   }
 
   /**
@@ -54,7 +54,7 @@ export class DiskAge {
    */
   started(): void {
     if (!this.isOlder) return;
-    this.#is = 'unknown';
+    this.#is = 'undetected';
     const { queue, now, options, fail } = this.#around;
     queue.push(now() + findingTimeouts * options.timings.electionTimeoutMs, () => {
       if (this.isUnknown) fail(`${this.#owner} keeps running on a rolled-back data directory`);
@@ -67,7 +67,7 @@ export class DiskAge {
       fail(`${this.#owner} halted unexpectedly: ${reason}`);
       return;
     }
-    this.#is = 'found';
-    marks.note('an older copy was found');
+    this.#is = 'detected';
+    marks.note('disk rollback detected');
   }
 }

@@ -71,7 +71,7 @@ export class SimulatedLog implements CompactableLog {
     const isThere = baseIndex > base.index && baseIndex <= base.index + entries.length;
     if (!isThere || baseIndex < this.#store.firstIndex) return Promise.resolve(undefined);
     this.#store.compact(baseIndex);
-    around.marks.note('log cut');
+    around.marks.note('log compacted');
     return Promise.resolve(baseIndex);
   }
 

@@ -262,7 +262,7 @@ export class SimulatedProcess implements Life {
   #snapshotFailed(error: Error): void {
     const { around, id } = this.#options;
     // This is expected when a snapshot from a peer replaced the log during the save.
-    if (error instanceof LogCut) around.marks.note('a snapshot was overtaken');
+    if (error instanceof LogCut) around.marks.note('snapshot superseded during save');
     else around.fail(`${id} failed to save a snapshot: ${error.message}`);
   }
 

@@ -265,7 +265,7 @@ export class ServerDoor {
 
   #stallSometimes(process: SimulatedProcess): void {
     if (this.#around.network.isCalm || !this.#draws.long.chance(longReads)) return;
-    this.#around.marks.note('held up in a read');
+    this.#around.marks.note('stalled during a read');
     process.stall(this.#draws.long.between(0, process.replica.timings.leaseMs));
   }
 

@@ -47,7 +47,7 @@ export class SimulatedSnapshots implements SnapshotStore {
     return this.#life.resolveAfter(random.next() * options.timings.electionTimeoutMs, () => {
       const isCut = network.isCut(source, id) || network.isCut(id, source);
       const served = isCut ? undefined : around.served(source);
-      if (begun !== served?.snapshot) marks.note('the source of a snapshot changed on the way');
+      if (begun !== served?.snapshot) marks.note('source snapshot changed during transfer');
       const { snapshot, archive } = served ?? {};
       // The transfer includes the journal up to the snapshot, so the source must have archived it.
       const isWhole = (archive?.throughIndex ?? 0) >= (snapshot?.position.index ?? 0);

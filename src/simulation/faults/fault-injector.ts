@@ -165,7 +165,7 @@ export class Misfortunes {
         server.loseMetadata();
         return;
       }
-      this.#around.marks.note('an older disk was put back');
+      this.#around.marks.note('disk rolled back');
       server.putBack(boots);
       // Peers must remember the server's latest incarnation across their own restarts.
       const isAmongRestarts = (10 * chance) % 1 < 0.5;

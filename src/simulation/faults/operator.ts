@@ -128,7 +128,7 @@ export class SimulatedOperator {
   }
 
   #wipe(server: SimulatedServer): void {
-    this.#around.marks.note('a disk was thrown away');
+    this.#around.marks.note('disk wiped by the operator');
     // List all servers in its configuration. With only empty servers listed, it would bootstrap a
     // second cluster.
     server.wipe(this.#servers.map(({ id }) => id));

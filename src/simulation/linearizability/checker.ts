@@ -79,7 +79,7 @@ type Choice<State> = { readonly stateBefore: State } & (
       readonly isFree: boolean;
     }
   /** A spontaneous transition, identified by its index in the specification's list. */
-  | { readonly type: 'byItself'; readonly place: number }
+  | { readonly type: 'spontaneous'; readonly place: number }
 );
 
 /** A depth-first search that linearizes one operation at a time and backtracks when stuck. */
@@ -134,7 +134,7 @@ class Search<State, Operation> {
         continue;
       }
       const next = this.#goBack();
-      if (next === 'nowhere') return 'violated';
+      if (next === 'exhausted') return 'violated';
       node = next;
     }
     return 'linearizable';
@@ -195,7 +195,7 @@ class Search<State, Operation> {
     for (let place = from; place < all.length; place += 1) {
       const after = all[place] as State;
       if (!this.#isNew(after)) continue;
-      this.#choices.push({ type: 'byItself', place, stateBefore: this.#state });
+      this.#choices.push({ type: 'spontaneous', place, stateBefore: this.#state });
       this.#state = after;
       return true;
     }
@@ -205,7 +205,7 @@ class Search<State, Operation> {
   /**
    * Backtracks to the latest choice with an alternative and returns the node at which to resume.
    */
-  #goBack(): Node | undefined | 'nowhere' {
+  #goBack(): Node | undefined | 'exhausted' {
     for (let choice = this.#choices.pop(); choice !== undefined; choice = this.#choices.pop()) {
       this.#state = choice.stateBefore;
       if (choice.type === 'operation') {
@@ -214,7 +214,7 @@ class Search<State, Operation> {
         if (!choice.isFree) return choice.call.next;
       } else if (this.#letHappen(choice.place + 1)) return this.#fromTheFirst();
     }
-    return 'nowhere';
+    return 'exhausted';
   }
 
   #takeBack(call: Node): void {

@@ -165,11 +165,11 @@ export class SimulatedAgent {
       // The agent cannot stop instances while it is down, so tolerate duplicates until it is back.
       this.#yard.unguarded(this.#server.id, this.#around.now() + awayMs + startMs);
       if (this.#random.chance(0.5)) {
-        this.#note('an agent stands still');
+        this.#note('agent paused');
         this.#missed ??= [];
         this.#after(awayMs, () => this.#resume());
       } else {
-        this.#note('an agent dies');
+        this.#note('agent crashed');
         this.#end();
         this.#after(awayMs, () => this.#begin());
       }
@@ -180,7 +180,7 @@ export class SimulatedAgent {
   /** Shuts the agent down gracefully, so that its instances are rescheduled immediately. */
   async #close(awayMs: number): Promise<void> {
     if (this.#agent === undefined || this.#missed !== undefined) return;
-    this.#note('an agent is told to end');
+    this.#note('agent shut down');
     const { clock } = this.#server;
     const live = this.#within(this.#life);
     // This promise never resolves if the agent crashes during shutdown.

@@ -207,7 +207,7 @@ export class SimulatedClient {
     const { leases, newestRevision: seen } = store;
     const { ttlMs } = options.workload;
     const { asked, transaction } = randomStoreWrite(this.#ofStore, { value, ttlMs, leases, seen });
-    marks.note('write of the store');
+    marks.note('store write');
     if (asked.type === 'transaction') {
       const { done } = store.begin(asked);
       return { transaction, done: result => done(toldBy(result)) };
@@ -243,16 +243,16 @@ export class SimulatedClient {
       case 'remembered': {
         const { term, index, isReplay } = result;
         if (!isReplay && index < position.index)
-          this.#around.marks.note('retried write found done');
+          this.#around.marks.note('retried write deduplicated');
         done(result.result, { term, index } as Place);
-        this.#done(isReplay ? 'idempotency key of another found used' : 'write remembered');
+        this.#done(isReplay ? 'idempotent write replayed' : 'idempotent write recorded');
         break;
       }
       case 'keyReused':
-        this.#done('idempotency key refused to another request');
+        this.#done('idempotency key conflict');
         break;
       case 'idempotencyFull':
-        this.#done('no room for an idempotency key');
+        this.#done('idempotency table full');
         break;
       case 'sessionExpired':
         throw new SimulationFailure('a client session expired unexpectedly');
@@ -265,7 +265,7 @@ export class SimulatedClient {
   #notAdmitted({ notAdmitted }: Outstanding, reason: NotAdmitted['reason']): void {
     notAdmitted?.();
     const isFull = reason === 'idempotencyFull';
-    this.#done(isFull ? 'no room for an idempotency key' : 'command that not all members know');
+    this.#done(isFull ? 'idempotency table full' : 'command above the feature level');
   }
 
   #done(what: string): void {

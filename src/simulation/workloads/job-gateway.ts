@@ -110,7 +110,7 @@ export class SimulatedDesk {
 
   #hear(id: string, jobs: HandedJobs): void {
     if (this.#random.chance(this.#breaks)) {
-      this.#around.marks.note('jobs lost on their way');
+      this.#around.marks.note('claim response lost');
       this.#leave();
       return;
     }

@@ -126,7 +126,7 @@ export class JobShop {
         const { outcomes } = answerIn(result, 'jobs.settle');
         for (const [place, { job, word, heard }] of said.entries()) {
           const type = outcomes[place]?.type;
-          marks.note(`word of a worker ${type}`);
+          marks.note(`settle request ${type}`);
           const isDone = word.type === 'complete' && type === 'accepted';
           if (isDone) oracle.chronicle.jobs.completed(job.number, word.token);
           heard();
@@ -152,7 +152,7 @@ export class JobShop {
     if (operations.length === 0) return undefined;
     return {
       transaction: { compare: [], success: operations, failure: [] },
-      done: () => marks.note('late jobs cancelled', late.length),
+      done: () => marks.note('stuck jobs cancelled', late.length),
     };
   }
 
@@ -217,7 +217,7 @@ export class JobShop {
     await runUntil(now() + patienceMs, () => open().length === 0);
     const [left] = open();
     demand(left === undefined, `liveness: a job never finished: ${JSON.stringify(left)}`);
-    this.#around.marks.note('all jobs at rest');
+    this.#around.marks.note('all jobs finished');
     await rest.#demandSilence(runUntil, patienceMs);
     const isServed = !rest.#desk.hasForgotten(5 * electionTimeoutMs);
     demand(isServed, 'liveness: a waiting worker never received a response');
@@ -245,6 +245,6 @@ export class JobShop {
     await runUntil(now() + 10 * electionTimeoutMs);
     if (term !== termOf()) return;
     demand(committedCount === oracle.committedCount, 'the log grew while all workers were idle');
-    marks.note('waiting workers cost nothing');
+    marks.note('idle workers wrote no entries');
   }
 }

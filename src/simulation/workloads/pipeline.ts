@@ -156,7 +156,7 @@ export class SimulatedPipeline implements AckSubscriber {
       waiting.sentAtMs = this.#around.now();
       return [{ sequence, request: waiting.request }];
     });
-    if (items.length > 1) this.#around.marks.note('requests that share an entry', items.length);
+    if (items.length > 1) this.#around.marks.note('requests batched in one entry', items.length);
     const ackedBelow = Math.min(...this.#waiting.keys());
     const payload = encodeTransact({ session, ackedBelow }, items);
     if (this.#random.chance(lostOnTheWay)) return;

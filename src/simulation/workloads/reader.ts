@@ -30,7 +30,7 @@ export class SimulatedReader {
     const { oracle, marks } = this.#around;
     const from = 1 + this.#later.below(oracle.lastAckedSeq + 2);
     server.door.readJournal(from, 1 + this.#later.below(20), entries => {
-      marks.note('objects read', entries.length);
+      marks.note('journal entries read', entries.length);
       oracle.chronicle.judgeObjects(from, entries);
     });
   }
@@ -43,7 +43,7 @@ export class SimulatedReader {
     const found = server.door.lookBack(key, revision);
     if (found === undefined) return;
     marks.note(
-      found.refused === undefined ? 'read of the past' : `read of a ${found.refused} past`,
+      found.refused === undefined ? 'historical read' : `historical read rejected: ${found.refused}`,
     );
     oracle.chronicle.judgePast(found);
   }

@@ -123,9 +123,9 @@ export class FleetYard {
       const isPair =
         known.get(instance)?.replaces === other.instance ||
         known.get(other.instance)?.replaces === instance;
-      if (isPair) marks.note('two of one replica, one for the other');
+      if (isPair) marks.note('instances overlap during a replacement');
       else if ((this.#unguardedUntilMs.get(other.node) ?? 0) >= now()) {
-        marks.note('two of one replica, and no agent to end one');
+        marks.note('instances overlap while an agent is down');
       } else
         fail(`${place} runs twice: ${other.instance} on ${other.node}, ${instance} on ${node}`);
     }

@@ -95,7 +95,7 @@ export class SimulatedFleet {
     await runUntil(now() + settledMaxMs, () => wrong() === undefined);
     const left = wrong();
     demand(left === undefined, `liveness: services did not converge: ${left}`);
-    marks.note('all services as wanted');
+    marks.note('services converged');
     this.#people.stop();
     for (const agent of this.#agents) agent.stop();
   }

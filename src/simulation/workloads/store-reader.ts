@@ -42,7 +42,7 @@ export class SimulatedStoreReader {
     const query = { ...rangeOf(bounds), countOnly };
     this.#server()?.door.ask({ name: 'keys.range', query, demand: this.#demand() }, told => {
       if (told === undefined) return;
-      this.#around.marks.note('range of the store read');
+      this.#around.marks.note('store range read');
       const { count, items, revision } = told.answer as QueryAnswer<'keys.range'>;
       const rows = countOnly ? undefined : items.map(rowOf);
       const seen = { revision, count, rows, isPast: false };
@@ -62,7 +62,7 @@ export class SimulatedStoreReader {
     const demand = { consistency: 'local', maxStalenessMs: 0, minIndex: 0 } as const;
     this.#server()?.door.ask({ name: 'keys.range', query, demand }, told => {
       if (told === undefined) return;
-      this.#around.marks.note('past of the store read');
+      this.#around.marks.note('store historical read');
       const { count, items } = told.answer as QueryAnswer<'keys.range'>;
       const seen = { revision, count, rows: items.map(rowOf), isPast: true };
       oracle.store.answered(calledAt, { type: 'range', ...bounds, ...seen });
@@ -78,7 +78,7 @@ export class SimulatedStoreReader {
     const asked = { name: 'leases.get', query: { lease }, demand: this.#demand() };
     this.#server()?.door.ask(asked, told => {
       if (told === undefined) return;
-      this.#around.marks.note('time to live read');
+      this.#around.marks.note('lease TTL read');
       const { found } = told.answer as QueryAnswer<'leases.get'>;
       const aliveMs = found && (found.remainingMs ?? 0);
       oracle.store.answered(calledAt, { type: 'timeToLive', lease, aliveMs });

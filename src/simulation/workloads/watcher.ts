@@ -71,7 +71,7 @@ export class SimulatedWatcher implements Watcher<WatchChange<'keys'>> {
       demand(told === expected, `a watcher received "${told}", expected "${expected}"`);
       this.#place = next?.place ?? this.#place;
       this.waitingBytes += key.length + (value?.length ?? 0);
-      this.#around.marks.note('change told to a watcher');
+      this.#around.marks.note('watch event delivered');
     }
     const missed = chronicle.nextChange(this.#prefix, this.#place)?.change;
     const isAll = missed === undefined || missed.revision > through;
@@ -81,7 +81,7 @@ export class SimulatedWatcher implements Watcher<WatchChange<'keys'>> {
 
   end({ reason }: HostRefusal): void {
     demand(reason === 'forgotten', `a watch ended unexpectedly: ${reason}`);
-    this.#around.marks.note('watch forgotten');
+    this.#around.marks.note('watch revision compacted');
     this.#leave();
     this.#through = undefined;
   }

@@ -75,11 +75,11 @@ export class SimulatedWorker {
   #got(jobs: HandedJobs): void {
     const { marks, options } = this.#around;
     if (jobs.length === 0) {
-      marks.note('worker has waited in vain');
+      marks.note('claim returned no jobs');
       this.start();
       return;
     }
-    marks.note('job handed to a worker', jobs.length);
+    marks.note('job delivered to a worker', jobs.length);
     const whim: Whim = this.#isMoody ? this.#random.pick(whims) : 'works';
     if (whim !== 'works') marks.note(`worker ${whim}`);
     if (whim === 'dies') {

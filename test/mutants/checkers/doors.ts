@@ -13,7 +13,7 @@ import { checkHands } from '../hand-checks.ts';
 
 /** Checkers for user-facing code: configuration files, text logs, the gateway and the SDK. */
 export const checkers: readonly Checker[] = [
-  { name: 'configuration and text files', focus: 'hands', run: checkHands },
+  { name: 'configuration and text files', focus: 'textFiles', run: checkHands },
   {
     name: 'bad requests',
     focus: 'gateway',
