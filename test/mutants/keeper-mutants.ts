@@ -82,16 +82,9 @@ export const keeperMutants: readonly Mutant[] = [
   ),
   mutant(
     'the heap ignores the right child when sifting down',
-    inFile(
-      heap,
-      'right >= this.size',
-      'true',
-    ),
+    inFile(heap, 'right >= this.size', 'true'),
   ),
-  mutant(
-    'the heap does not sift up',
-    inFile(heap, 'while (index > 0)', 'while (index < 0)'),
-  ),
+  mutant('the heap does not sift up', inFile(heap, 'while (index > 0)', 'while (index < 0)')),
   mutant(
     'the feature level is proposed again after every entry',
     inFile(raiser, '    this.#isProposed = true;\n', ''),

@@ -44,7 +44,8 @@ export function edited({ name, edits }: Mutant): ReadonlyMap<string, string> {
   for (const { file, from, to } of edits) {
     const source = sources.get(file) ?? readFileSync(file, 'utf8');
     const places = source.split(from).length - 1;
-    if (places !== 1) throw new Error(`mutant "${name}" matches ${file} ${places} times, expected once`);
+    if (places !== 1)
+      throw new Error(`mutant "${name}" matches ${file} ${places} times, expected once`);
     sources.set(
       file,
       source.replace(from, () => to),

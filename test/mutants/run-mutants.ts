@@ -27,7 +27,9 @@ const whatMaxLength = 300;
 /** Describes which check killed a mutant, or why it survived. */
 export function verdictOf({ found, broken }: HuntResult): string {
   if (found !== undefined) return `${found.checker}: ${found.what.slice(0, whatMaxLength)}`;
-  return broken === undefined ? 'SURVIVED' : `SURVIVED (crashed without failing a check): ${broken}`;
+  return broken === undefined
+    ? 'SURVIVED'
+    : `SURVIVED (crashed without failing a check): ${broken}`;
 }
 
 const run = promisify(execFile);

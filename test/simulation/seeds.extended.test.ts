@@ -143,36 +143,34 @@ const mustHaveMet = [
   'liveness over a sparse network',
 ];
 
-test.serial(
-  'safety and liveness hold for 2,000 simulation seeds with injected faults',
-  async t => {
-    // The timeout is long because this test shares the CPU with the end-to-end tests.
-    t.timeout(2_400_000);
-    const totals = createTotals();
-    const startedAt = performance.now();
-    const failed: string[] = [];
-    await runSeeds(
-      [...seedsFrom({ from: 1, count: seedCount }), ...seedsWithServices()],
-      (seed, outcome) => {
-        if (outcome.type === 'passed') totals.add(outcome.report);
-        else failed.push(`${outcome.violation}; replay: npm run simulate -- --seed ${seed}`);
-        return true;
-      },
-    );
-    t.deepEqual(failed, []);
-    t.is(totals.seeds, seedCount + serviceSeedCount);
-    const seconds = (performance.now() - startedAt) / 1000;
-    t.log(
-      `${totals.seeds} seeds, ${totals.events} events (${Math.round(totals.events / seconds)}/s), ` +
-        `${totals.committed} entries committed, ${totals.acked} batches acknowledged, ` +
-        `${totals.keyOperations} key operations checked, ` +
-        `${totals.sent} messages sent, ${totals.lost} lost`,
-    );
-    for (const [name, count] of totals.marks.sorted()) t.log(`${count} ${name}`);
-    t.true(totals.events >= 10_000_000, `${totals.events} events`);
-    for (const name of mustHaveMet) t.true(totals.marks.count(name) >= 10, `coverage counter "${name}" is below 10`);
-  },
-);
+test.serial('safety and liveness hold for 2,000 simulation seeds with injected faults', async t => {
+  // The timeout is long because this test shares the CPU with the end-to-end tests.
+  t.timeout(2_400_000);
+  const totals = createTotals();
+  const startedAt = performance.now();
+  const failed: string[] = [];
+  await runSeeds(
+    [...seedsFrom({ from: 1, count: seedCount }), ...seedsWithServices()],
+    (seed, outcome) => {
+      if (outcome.type === 'passed') totals.add(outcome.report);
+      else failed.push(`${outcome.violation}; replay: npm run simulate -- --seed ${seed}`);
+      return true;
+    },
+  );
+  t.deepEqual(failed, []);
+  t.is(totals.seeds, seedCount + serviceSeedCount);
+  const seconds = (performance.now() - startedAt) / 1000;
+  t.log(
+    `${totals.seeds} seeds, ${totals.events} events (${Math.round(totals.events / seconds)}/s), ` +
+      `${totals.committed} entries committed, ${totals.acked} batches acknowledged, ` +
+      `${totals.keyOperations} key operations checked, ` +
+      `${totals.sent} messages sent, ${totals.lost} lost`,
+  );
+  for (const [name, count] of totals.marks.sorted()) t.log(`${count} ${name}`);
+  t.true(totals.events >= 10_000_000, `${totals.events} events`);
+  for (const name of mustHaveMet)
+    t.true(totals.marks.count(name) >= 10, `coverage counter "${name}" is below 10`);
+});
 
 for (const seed of onceFailed) {
   test.serial(`regression seed ${seed} passes`, async t => {

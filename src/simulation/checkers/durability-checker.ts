@@ -15,10 +15,10 @@ export function demandDurable(disk: DurableState, fact: Fact): void {
   const { durableVote } = disk;
   const { owner, durable, term, vote } = fact;
   const isHeld = durable.index === 0 || disk.holdsDurably(durable);
-  demand(isHeld, `rule 1: ${owner} reports entry ${durable.index} as durable, but it is not on disk`);
-  const isDurable = durableVote.term === term && durableVote.vote === vote;
   demand(
-    isDurable,
-    `rule 2: ${owner} sent term ${term} and vote ${vote} before persisting them`,
+    isHeld,
+    `rule 1: ${owner} reports entry ${durable.index} as durable, but it is not on disk`,
   );
+  const isDurable = durableVote.term === term && durableVote.vote === vote;
+  demand(isDurable, `rule 2: ${owner} sent term ${term} and vote ${vote} before persisting them`);
 }

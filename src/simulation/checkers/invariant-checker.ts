@@ -136,7 +136,10 @@ export class Oracle {
     const key = `${id.term} ${id.version}`;
     const known = this.#configs.get(key);
     const text = JSON.stringify(members);
-    demand(known === undefined || known === text, `I12: two different configurations have the ID ${key}`);
+    demand(
+      known === undefined || known === text,
+      `I12: two different configurations have the ID ${key}`,
+    );
     this.#configs.set(key, text);
   }
 
@@ -193,7 +196,10 @@ export class Oracle {
       // Entries covered by a snapshot were checked when another server committed them.
       if (index <= replica.log.base.index) continue;
       const entry = witness.entryAt(index);
-      demand(entry !== undefined, `${witness.id} committed entry ${index}, which is not in its log`);
+      demand(
+        entry !== undefined,
+        `${witness.id} committed entry ${index}, which is not in its log`,
+      );
       const known = this.#committed[index - 1];
       if (known === undefined) {
         this.#committed.push(entry);
@@ -242,7 +248,10 @@ export class Oracle {
     const right = this.chronicle.outcomesAt(index);
     const text = itemsText(items);
     demand(right !== undefined, `${id} applies entry ${index}, which is not committed`);
-    demand(text === right, `I6: applying entry ${index} on ${id} returned ${text}, expected ${right}`);
+    demand(
+      text === right,
+      `I6: applying entry ${index} on ${id} returned ${text}, expected ${right}`,
+    );
   }
 
   /**
@@ -280,7 +289,10 @@ export class Oracle {
 
   /** Checks that a linearizable read includes every write acknowledged before it began. */
   read(lastSeq: number, ackedBefore: number): void {
-    demand(lastSeq >= ackedBefore, `stale read: saw ${lastSeq} journal entries after ${ackedBefore} were acknowledged`);
+    demand(
+      lastSeq >= ackedBefore,
+      `stale read: saw ${lastSeq} journal entries after ${ackedBefore} were acknowledged`,
+    );
   }
 
   /** Checks that every acknowledged batch is in the journal at the acknowledged offset (I9). */

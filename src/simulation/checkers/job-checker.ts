@@ -61,7 +61,7 @@ export class JobJudge {
     const is = jobsOf(after);
     if (is === was) return;
     for (const job of was.values()) {
-      const change = { was: job, is: is.get(job.number) };
+      const change: Changed = { was: job, is: is.get(job.number) };
       if (change.is === job) continue;
       // A completed job's record may still change to notify dependent jobs, but its run must not.
       const isLeft = change.is === undefined || change.is.run === job.run;
@@ -95,7 +95,10 @@ export class JobJudge {
     const all = [...jobsOf(after).values()];
     const stays = (job: JobRecord): boolean => jobsOf(before).get(job.number) === job;
     const twice = all.find(job => job.run.claim?.id === claim.id && stays(job));
-    demand(twice === undefined, `claim ${claim.id} was served twice: jobs ${twice?.number} and ${was.number}`);
+    demand(
+      twice === undefined,
+      `claim ${claim.id} was served twice: jobs ${twice?.number} and ${was.number}`,
+    );
     if (!isFresh(was)) return;
     const first = all.find(
       job =>
@@ -105,7 +108,10 @@ export class JobJudge {
         stays(job) &&
         goesBefore(job, was),
     );
-    demand(first === undefined, `job ${was.number} was claimed out of order, before job ${first?.number}`);
+    demand(
+      first === undefined,
+      `job ${was.number} was claimed out of order, before job ${first?.number}`,
+    );
   }
 
   /** Records the earliest time at which the claim may expire, allowing for a fast clock. */
@@ -120,7 +126,10 @@ export class JobJudge {
     for (const [number, token] of this.#completed) {
       const job = jobsOf(draft).get(number);
       const isThere = job === undefined || (job.state === 'done' && job.run.token === token);
-      demand(isThere, `job ${number} was acknowledged as completed, but its final state is ${job?.state}`);
+      demand(
+        isThere,
+        `job ${number} was acknowledged as completed, but its final state is ${job?.state}`,
+      );
     }
   }
 }

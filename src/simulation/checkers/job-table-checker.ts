@@ -16,12 +16,14 @@ export function wrongTable(table: JobTable, draft: ModelDraft): string | undefin
   }
   for (const [queue, lines] of table.queues()) {
     const own = jobs.filter(job => job.queue === queue);
-    if (lines.size !== own.length) return `queue ${queue} has ${lines.size} jobs, expected ${own.length}`;
+    if (lines.size !== own.length)
+      return `queue ${queue} has ${lines.size} jobs, expected ${own.length}`;
     for (const state of new Set(own.map(job => job.state))) {
       const there = [...lines.jobsIn(state, { line: 0, place: 0 })].map(([, number]) => number);
       const count = own.filter(job => job.state === state).length;
       const isWhole = there.length === count && lines.countOf(state) === count;
-      if (!isWhole || new Set(there).size !== count) return `wrong index of ${state} jobs in queue ${queue}: ${there.join()}`;
+      if (!isWhole || new Set(there).size !== count)
+        return `wrong index of ${state} jobs in queue ${queue}: ${there.join()}`;
     }
   }
   return wrongTimes(jobs, table);
@@ -32,5 +34,8 @@ function wrongTimes(jobs: readonly JobRecord[], table: JobTable): string | undef
   const later = jobs.filter(job => job.startsAtMs > 0);
   const sizes = [table.deadlines.size, table.dates.size];
   const isRight = isDeepStrictEqual(sizes, [due.length, later.length]);
-  return isRight ? undefined : `the deadline and start-time heaps have sizes ${sizes}, expected ` + `${due.length},${later.length}`;
+  return isRight
+    ? undefined
+    : `the deadline and start-time heaps have sizes ${sizes}, expected ` +
+        `${due.length},${later.length}`;
 }

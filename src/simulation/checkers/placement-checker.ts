@@ -22,7 +22,8 @@ export function wrongPlaces(states: States): string | undefined {
 
 function wrongOf(one: Instance, { instances, nodes }: ServicesState): string | undefined {
   const { node = '', replaces } = one;
-  if (replaces !== undefined && !instances.has(replaces)) return 'replaces an instance that does not exist';
+  if (replaces !== undefined && !instances.has(replaces))
+    return 'replaces an instance that does not exist';
   if (!mayRun(one)) return undefined;
   if (one.epoch === 0) return 'runs without an epoch';
   return nodes.get(node)?.isLost === false ? undefined : `runs on ${node}, which is lost`;
@@ -34,5 +35,7 @@ function wrongPair(all: readonly Instance[]): string | undefined {
   if (one === undefined || other === undefined) return undefined;
   const isPair = one.replaces === other.id || other.replaces === one.id;
   const isRight = isPair && more.length === 0;
-  return isRight ? undefined : `instances ${all.map(({ id }) => id).join(' and ')} of one replica overlap`;
+  return isRight
+    ? undefined
+    : `instances ${all.map(({ id }) => id).join(' and ')} of one replica overlap`;
 }

@@ -151,7 +151,10 @@ export class Chronicle {
   }
 
   #shown({ index, by }: Pick<Shown, 'index' | 'by'>, shownBefore: number): ModelDraft {
-    demand(index >= shownBefore, `${by} served a read at index ${index}, expected at least ${shownBefore}`);
+    demand(
+      index >= shownBefore,
+      `${by} served a read at index ${index}, expected at least ${shownBefore}`,
+    );
     this.#shownBy.set(by, Math.max(index, this.shownBy(by)));
     const then = this.#log.at(index);
     demand(then !== undefined, `a read was served at uncommitted index ${index}`);
@@ -208,12 +211,16 @@ export class Chronicle {
     nowMs: number,
   ): void {
     const ageMs = staleMs ?? Number.POSITIVE_INFINITY;
-    demand(ageMs <= maxStalenessMs, `B1: a read is ${ageMs} ms stale; the limit is ${maxStalenessMs} ms`);
+    demand(
+      ageMs <= maxStalenessMs,
+      `B1: a read is ${ageMs} ms stale; the limit is ${maxStalenessMs} ms`,
+    );
     const missedAtMs = this.#committedAtMs[index + 1];
     const isCurrent = missedAtMs === undefined || missedAtMs > nowMs - ageMs - noticeMs;
     demand(
       isCurrent,
-      `B1: a read that reports ${ageMs} ms of staleness misses entry ${index + 1}, ` + `committed ${nowMs - (missedAtMs ?? 0)} ms ago`,
+      `B1: a read that reports ${ageMs} ms of staleness misses entry ${index + 1}, ` +
+        `committed ${nowMs - (missedAtMs ?? 0)} ms ago`,
     );
   }
 

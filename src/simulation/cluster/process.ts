@@ -246,7 +246,8 @@ export class SimulatedProcess implements Life {
         onConfig: () => undefined,
         onRemoved: () => owner.removed(),
         onHalt: reason => owner.halted(reason),
-        onMetadataFailure: error => around.fail(`${id} failed to persist its metadata: ${error.message}`),
+        onMetadataFailure: error =>
+          around.fail(`${id} failed to persist its metadata: ${error.message}`),
       },
       limits: {
         snapshotIntervalBytes:

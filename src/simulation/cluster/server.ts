@@ -193,7 +193,7 @@ export class SimulatedServer implements Witness, ProcessOwner, Station {
     this.#around.trace?.(`${this.id} crashes${hasPower ? '' : ' (power loss)'}`);
   }
 
-  /** Schedules a crash between two effects of a step. See `SimulatedProcess.crashSoon`. */
+  /** Schedules a crash between two effects of a step. See `SimulatedProcess.scheduleCrash`. */
   crashSoon(chance: number | undefined): void {
     this.#process?.crashSoon(chance);
   }

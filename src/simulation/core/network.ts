@@ -146,7 +146,7 @@ export class Network {
     const known = this.#links.get(key);
     if (known !== undefined) return known;
     const place = (id: NodeId): number => Number(id.slice(1));
-    const link = {
+    const link: Link = {
       random: new Random(mix(this.#options.seed, 3, place(from), place(to))),
       cuts: 0,
       extraLoss: 0,

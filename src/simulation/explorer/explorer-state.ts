@@ -228,7 +228,10 @@ function remember(
   for (let index = committedBefore + 1; index <= replica.commit.index; index += 1) {
     const entry = log[index - 1];
     const known = committed[index - 1];
-    demand(entry !== undefined, `I7: ${replica.identity.id} committed an entry missing from its log`);
+    demand(
+      entry !== undefined,
+      `I7: ${replica.identity.id} committed an entry missing from its log`,
+    );
     const isSame = known === undefined || sameEntry(known, entry);
     demand(isSame, `I6: two different entries are committed at ${index}`);
     committed[index - 1] = entry;

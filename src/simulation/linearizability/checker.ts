@@ -148,7 +148,8 @@ class Search<State, Operation> {
     const of = `linearized ${answered - missing} of ${answered} completed operations`;
     if (stuck === undefined) return of;
     return (
-      `${of}; cannot linearize: ${this.#kind.tell(stuck.operation)} (called at ` + `${stuck.calledAt}, returned at ${stuck.returnedAt}) in state: ${this.#textOf(state)}` +
+      `${of}; cannot linearize: ${this.#kind.tell(stuck.operation)} (called at ` +
+      `${stuck.calledAt}, returned at ${stuck.returnedAt}) in state: ${this.#textOf(state)}` +
       this.#textOf(state)
     );
   }

@@ -46,7 +46,10 @@ export class KeyHistory {
     const open = [...this.#open].map(item => ({ ...item, returnedAt: undefined }));
     const verdict = checkKeys([...this.#answered, ...open]);
     const about = 'key' in verdict ? ` (key ${verdict.key}): ${verdict.detail}` : '';
-    demand(verdict.type === 'linearizable', `single-key linearizability is ${verdict.type}${about}`);
+    demand(
+      verdict.type === 'linearizable',
+      `single-key linearizability is ${verdict.type}${about}`,
+    );
   }
 
   #add(operation: Open): void {

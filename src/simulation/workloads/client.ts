@@ -166,7 +166,8 @@ export class SimulatedClient {
       done: (result, place) => {
         demand(result.type === 'done', `a journal append returned ${result.type}, expected done`);
         const [answer] = result.answers;
-        if (answer?.op !== 'journal.append') throw new SimulationFailure('missing journal.append result');
+        if (answer?.op !== 'journal.append')
+          throw new SimulationFailure('missing journal.append result');
         this.#around.oracle.acknowledged({ ...answer, ...place });
       },
     };
@@ -217,7 +218,8 @@ export class SimulatedClient {
       transaction,
       done: result => {
         const [answer] = result.type === 'done' ? result.answers : [];
-        if (answer?.op !== 'leases.grant') throw new SimulationFailure('missing leases.grant result');
+        if (answer?.op !== 'leases.grant')
+          throw new SimulationFailure('missing leases.grant result');
         store.answered(calledAt, { ...asked, lease: answer.lease });
       },
     };

@@ -60,7 +60,7 @@ export class SimulatedDesk {
   }
 
   want(taker: TakerWanting, got: Want['got']): void {
-    const want = { taker, got, settlingAtMs: undefined };
+    const want: Want = { taker, got, settlingAtMs: undefined };
     this.#wants.set(taker.id, want);
     if (this.#stream !== undefined) this.#ask(this.#stream, want);
   }

@@ -33,7 +33,8 @@ type AnswerOf<Op extends Answer['op']> = Extract<Answer, { readonly op: Op }>;
 /** Returns the result of a single-operation transaction that is expected to succeed. */
 function answerIn<Op extends Answer['op']>(result: TransactionResult, op: Op): AnswerOf<Op> {
   const [answer] = result.type === 'done' ? result.answers : [];
-  if (answer?.op !== op) throw new SimulationFailure(`unexpected result of ${op}: ${JSON.stringify(result)}`);
+  if (answer?.op !== op)
+    throw new SimulationFailure(`unexpected result of ${op}: ${JSON.stringify(result)}`);
   return answer as AnswerOf<Op>;
 }
 

@@ -55,7 +55,8 @@ export class SimulatedHolder {
       if (told === undefined) return;
       const { index, fromMs } = told;
       const kept = (told.answer as { leases: { lease: number; ttlMs: number }[] }).leases;
-      for (const { ttlMs } of kept) marks.note(ttlMs > 0 ? 'lease kept alive' : 'keep-alive of an expired lease');
+      for (const { ttlMs } of kept)
+        marks.note(ttlMs > 0 ? 'lease kept alive' : 'keep-alive of an expired lease');
       for (const { lease, ttlMs } of kept.filter(one => granted.has(one.lease))) {
         const aliveMs = ttlMs > 0 ? ttlMs : undefined;
         oracle.store.answered(calledAt, { type: 'keepAlive', lease, aliveMs });

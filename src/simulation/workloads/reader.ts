@@ -43,7 +43,9 @@ export class SimulatedReader {
     const found = server.door.lookBack(key, revision);
     if (found === undefined) return;
     marks.note(
-      found.refused === undefined ? 'historical read' : `historical read rejected: ${found.refused}`,
+      found.refused === undefined
+        ? 'historical read'
+        : `historical read rejected: ${found.refused}`,
     );
     oracle.chronicle.judgePast(found);
   }

@@ -88,9 +88,12 @@ export class SimulatedFleet {
       const serving = instances.filter(({ state }) => state === 'healthy');
       const idle = instances.filter(({ state }) => state === 'stopped' || state === 'pending');
       const names = serving.map(({ id }) => id).sort();
-      if (serving.length + idle.length !== count) return `expected ${count} instances, healthy: ${names}`;
+      if (serving.length + idle.length !== count)
+        return `expected ${count} instances, healthy: ${names}`;
       const { running } = this.#yard;
-      return names.join() === running.join() ? undefined : `running: ${running}, expected: ${names}`;
+      return names.join() === running.join()
+        ? undefined
+        : `running: ${running}, expected: ${names}`;
     };
     await runUntil(now() + settledMaxMs, () => wrong() === undefined);
     const left = wrong();

@@ -17,7 +17,11 @@ export const checkers: readonly Checker[] = [
     rooms: ['consensus'],
     run: () => checkWhoseMessage()[0],
   },
-  { name: 'rare message interleavings', rooms: ['consensus'], run: () => checkNarrowSchedules()[0] },
+  {
+    name: 'rare message interleavings',
+    rooms: ['consensus'],
+    run: () => checkNarrowSchedules()[0],
+  },
   { name: 'leader failure detection', rooms: ['consensus'], run: () => checkDeadLeaders()[0] },
   { name: 'sync source selection', rooms: ['consensus'], run: () => checkSources()[0] },
   { name: 'leader lease bounds', rooms: ['consensus'], run: () => checkLeaseSchedules()[0] },

@@ -82,7 +82,10 @@ const good: Readonly<Record<string, History>> = {
     from(0, 100, both),
     from(10, 20, shown(0, [])),
   ],
-  'a read concurrent with a two-key write sees both keys': [from(0, 100, both), from(10, 20, shown(1, [a1, b1]))],
+  'a read concurrent with a two-key write sees both keys': [
+    from(0, 100, both),
+    from(10, 20, shown(1, [a1, b1])),
+  ],
   'a write without a response takes effect much later': [
     from(0, undefined, open(put('a', '1'))),
     from(100, 110, shown(0, [])),
@@ -127,11 +130,7 @@ const good: Readonly<Record<string, History>> = {
 
 const bad: Readonly<Record<string, History>> = {
   'a partially visible transaction': [from(0, 100, both), from(10, 20, shown(1, [a1]))],
-  'a read that mixes values from two transactions': inTurn(
-    both,
-    bothAgain,
-    shown(2, [a2, b1]),
-  ),
+  'a read that mixes values from two transactions': inTurn(both, bothAgain, shown(2, [a2, b1])),
   'a partially visible transaction that never returned': [
     from(0, undefined, open(put('a', '1'), put('b', '1'))),
     from(10, 20, shown(1, [b1])),
