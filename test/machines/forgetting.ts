@@ -24,8 +24,8 @@ const remove = (draft: Draft): object =>
 const turns = 8;
 
 /**
- * A key that comes and goes, again and again, and a past that is cut at every place: what is not
- * forgotten is as it was, and what is takes no room. Chance meets such histories too rarely.
+ * Repeatedly creates and deletes a key, and compacts at every possible revision. Retained revisions
+ * must be unchanged, and compacted ones must use no memory. Random tests rarely hit these cases.
  */
 export function checkForgetting(): string | undefined {
   for (let oldest = 0; oldest <= turns; oldest += 1) {
@@ -33,15 +33,15 @@ export function checkForgetting(): string | undefined {
     for (let turn = 1; turn <= turns; turn += 1) stage.do(turn % 2 === 1 ? put : remove);
     stage.do(draft => operations.compact.apply(draft, { revision: oldest }));
     const wrong = wrongRevision(stage, Math.max(1, oldest)) ?? wrongBounds(stage, oldest);
-    if (wrong !== undefined) return `from ${oldest} on: ${wrong}`;
+    if (wrong !== undefined) return `after compacting to revision ${oldest}: ${wrong}`;
     const { deleted, history } = stage.keys;
     const isEmpty = deleted.size === 0 && history.bytes === 0;
-    if (oldest === turns && !isEmpty) return 'what is forgotten takes room';
+    if (oldest === turns && !isEmpty) return 'compacted history still uses memory';
   }
   return undefined;
 }
 
-/** What is forgotten cannot be watched, and what is still to come cannot be forgotten. */
+/** Checks that compacted revisions cannot be watched and future ones cannot be compacted. */
 function wrongBounds(stage: Stage, oldest: number): string | undefined {
   const filter = { ...all, puts: true, deletes: true, withPrevious: true };
   const after = (place: number): boolean => {
@@ -53,10 +53,10 @@ function wrongBounds(stage: Stage, oldest: number): string | undefined {
       throw error;
     }
   };
-  if (!after(oldest)) return 'a watch cannot begin with what is kept';
-  if (oldest > 0 && after(oldest - 1)) return 'a watch begins with what is forgotten';
+  if (!after(oldest)) return 'a watch from the oldest retained revision was rejected';
+  if (oldest > 0 && after(oldest - 1)) return 'a watch from a compacted revision was accepted';
   const future = stage.run(draft => operations.compact.apply(draft, { revision: turns + 1 }));
-  return future === 'futureRevision' ? undefined : 'what is still to come is forgotten';
+  return future === 'futureRevision' ? undefined : 'compaction to a future revision was accepted';
 }
 
 function wrongRevision(stage: Stage, from: number): string | undefined {
@@ -64,7 +64,7 @@ function wrongRevision(stage: Stage, from: number): string | undefined {
     const page = queries.range.answer?.(stage.keys, { ...plain, ...all, revision }, blindView);
     const shown = page?.items.length ?? 0;
     const isRight = shown === revision % 2 && page?.count === shown;
-    if (!isRight) return `revision ${revision} has ${shown} keys and counts ${page?.count}`;
+    if (!isRight) return `revision ${revision} returned ${shown} keys and a count of ${page?.count}`;
   }
   return undefined;
 }

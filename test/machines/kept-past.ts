@@ -6,8 +6,8 @@ import { oldestRevision } from '../../src/machines/kv/state.ts';
 import { Stage } from './stage.ts';
 
 /*
- * How much of the past is kept: as much as was said, by number, by bytes and by age. A little less
- * is cut to, so that not every write cuts; but not much less.
+ * Checks history retention by count, size and age. Compaction goes somewhat below a limit, so that
+ * it does not run on every write, but must not go far below it.
  */
 
 const name = 'a' as ByteString;
@@ -28,7 +28,7 @@ const put =
       ...{ ttlMs: undefined, lease: undefined, wantsPrevious: false },
     });
 
-/** After each write there is no more than the limit, and as soon as it was reached, not half of it. */
+/** Checks that the history never exceeds the limit and, once full, never drops below half of it. */
 function wrongOf(limit: 'setsMax' | 'bytesMax', max: number): string | undefined {
   const stage = staged({ [limit]: max });
   let wasFull = false;
@@ -37,8 +37,8 @@ function wrongOf(limit: 'setsMax' | 'bytesMax', max: number): string | undefined
     const { sets, bytes } = stage.keys.history;
     const size = limit === 'setsMax' ? sets.length : bytes;
     wasFull ||= size > 0.9 * max;
-    if (size > max) return `${size} are kept, and ${limit} is ${max}`;
-    if (wasFull && size < 0.5 * max) return `only ${size} are kept, and ${limit} is ${max}`;
+    if (size > max) return `history size ${size} exceeds ${limit} of ${max}`;
+    if (wasFull && size < 0.5 * max) return `history size ${size} is less than half of ${limit} (${max})`;
   }
   return wasFull ? undefined : `${limit} is never reached`;
 }
@@ -46,7 +46,7 @@ function wrongOf(limit: 'setsMax' | 'bytesMax', max: number): string | undefined
 const ageMs = 1000;
 const passing = [0, 90, 700, 1, 3000, 400, 300, 200, 500];
 
-/** Whatever is younger than the age can be read; what is a quarter older is gone, once time passes. */
+/** Checks that revisions within the age limit stay readable, and those 25% older are compacted. */
 function wrongOfAge(): string | undefined {
   const stage = staged({ ageMs });
   const madeAtMs = [0];
@@ -58,9 +58,9 @@ function wrongOfAge(): string | undefined {
     }
     const oldest = oldestRevision(stage.keys);
     const wanted = madeAtMs.findLastIndex(madeMs => madeMs <= stage.nowMs - ageMs);
-    if (oldest > Math.max(0, wanted)) return `revision ${wanted} is wanted, ${oldest} the oldest`;
+    if (oldest > Math.max(0, wanted)) return `revision ${wanted} should be readable, but the oldest is ${oldest}`;
     const next = madeAtMs[oldest + 1] ?? stage.nowMs;
-    if (next <= stage.nowMs - 1.25 * ageMs) return `revision ${oldest} is kept for too long`;
+    if (next <= stage.nowMs - 1.25 * ageMs) return `revision ${oldest} was retained beyond the age limit`;
     stage.do(put('v'));
     madeAtMs.push(stage.nowMs);
   }

@@ -8,8 +8,8 @@ import { operate } from '../../src/simulation/models/model-transaction.ts';
 import type { ModelStage } from './model-stage.ts';
 
 /*
- * Random transactions, carried out by the machines and by their models. What a step refers to (a
- * lease, a token, a ticket) is looked up among what there is at its turn, or is wrong.
+ * Generates random transactions for the machines and their reference models. A step's lease, token
+ * or ticket is resolved against the current state, or is deliberately invalid.
  */
 
 const bytes = (text: string): ByteString => text as ByteString;
@@ -27,7 +27,7 @@ export const bounds = fc.oneof(
 const key = fc.constantFrom(...keyNames);
 const ttlMs = fc.constantFrom(10, 20, 30);
 const lock = fc.constantFrom(...lockNames);
-/** Which of those that there are. */
+/** An index into the existing leases. */
 const pick = fc.nat(6);
 const hold = fc.oneof(
   fc.constant({}),
@@ -66,7 +66,7 @@ const step = fc.oneof(
 export const transaction = fc.array(step, { minLength: 1, maxLength: 4 });
 
 type Hold = { readonly ttlMs: number | undefined; readonly lease: number | undefined };
-/** What the machines are asked for, once the references are looked up, and what they must answer. */
+/** The resolved operations, and their expected results or abort reason. */
 type Played = { readonly operations: Operation[]; readonly expected: object[] | string };
 
 export function play(model: ModelStage, steps: readonly Step[]): Played {
@@ -124,7 +124,7 @@ const leaseAt = (nth: number, all: readonly number[]): number => all[nth] ?? wro
 
 function holdOf(draft: ModelDraft, hold: { ttlMs?: number; nth?: number }): Hold {
   if (hold.nth === undefined) return { ttlMs: hold.ttlMs, lease: undefined };
-  // Mostly one on which something can be hung.
+  // Prefer shared leases, because attaching to a private one aborts.
   const named = [...grantedIn(draft)].filter(([, { isPrivate }]) => !isPrivate || hold.nth === 0);
   const lease = leaseAt(
     hold.nth,

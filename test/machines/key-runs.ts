@@ -14,8 +14,8 @@ import { ModelStage } from './model-stage.ts';
 import { blindView, ruleOf, Stage } from './stage.ts';
 
 /*
- * Random transactions across keys, locks and leases. Each check tells what is wrong, if anything
- * is: the tests ask, and so does whoever hunts planted bugs.
+ * Property checks over random transactions on keys, locks and leases. Each returns a failure
+ * message or undefined, so that both the tests and the mutation runs can use it.
  */
 
 const turn = fc.oneof(
@@ -33,7 +33,7 @@ const carryOut = (stage: Stage, operations: readonly Operation[]): object[] | st
 const applyAll = (draft: Draft, operations: readonly Operation[]): object[] =>
   operations.map(one => ({ ...ruleOf(one).apply(draft, one), op: one.op }));
 
-/** What the property has found, in words. */
+/** Runs a property and returns its failure report, if any. */
 function found<Values>(property: fc.IProperty<Values>, numRuns: number): string | undefined {
   const details = fc.check(property, { numRuns, includeErrorInReport: true });
   return details.failed ? fc.defaultReportMessage(details) : undefined;
@@ -47,7 +47,7 @@ function take(one: Turn, model: ModelStage, stages: readonly Stage[]): void {
   }
 }
 
-/** They answer and show what their models do, now and in the past. */
+/** Checks results, reads and watches against the reference models at every retained revision. */
 export const checkKeys = (numRuns: number): string | undefined =>
   found(
     fc.property(turns, bounds, wants, (plan, range, wanted) => {
@@ -63,7 +63,7 @@ export const checkKeys = (numRuns: number): string | undefined =>
     numRuns,
   );
 
-/** A transaction that is aborted at its very end leaves nothing behind. */
+/** Checks that a transaction that aborts after its last operation has no effect. */
 export const checkAborts = (numRuns: number): string | undefined =>
   found(
     fc.property(fc.array(transaction, { maxLength: 12 }), transaction, (first, last) => {
@@ -82,7 +82,7 @@ export const checkAborts = (numRuns: number): string | undefined =>
     numRuns,
   );
 
-/** What was captured and restored goes on as if nothing had happened. */
+/** Checks that a state restored from a snapshot behaves like the original. */
 export const checkRestores = (numRuns: number): string | undefined =>
   found(
     fc.property(turns, turns, bounds, wants, (first, second, range, wanted) => {
@@ -101,7 +101,7 @@ export const checkRestores = (numRuns: number): string | undefined =>
     numRuns,
   );
 
-/** Operations and answers as bytes: there and back, and nothing else passes for them. */
+/** Checks that operations and results round-trip, and that their encoding is canonical. */
 export const checkBytes = (numRuns: number): string | undefined =>
   found(
     fc.property(fc.array(transaction, { maxLength: 20 }), fc.nat(), (plan, flip) => {
@@ -137,7 +137,7 @@ function checkShape(shape: Shape<unknown>, values: object, flip: number): void {
   const place = flip % (8 * bytes.length);
   bent[place >> 3] = (bent[place >> 3] ?? 0) ^ (1 << (place & 7));
   try {
-    // What is not refused is another value, and there is one way to write it.
+    // If the corrupted bytes decode at all, they must be the canonical encoding of that value.
     assert.deepEqual(encode(shape, decode(shape, bent)), bent);
   } catch (error) {
     if (!(error instanceof MalformedBytes)) throw error;
@@ -146,7 +146,7 @@ function checkShape(shape: Shape<unknown>, values: object, flip: number): void {
 
 const hot = 'hot' as ByteString;
 
-/** The oldest of very many versions of a key is found in few steps, whatever is between. */
+/** Checks that reading an old version of a heavily updated key takes few history lookups. */
 export function checkSteps(versions: number, stepsMax: number): string | undefined {
   const stage = new Stage();
   const add = (draft: Draft): object => keys.operations.add.apply(draft, { key: hot, by: 1 });
@@ -162,7 +162,7 @@ export function checkSteps(versions: number, stepsMax: number): string | undefin
   return undefined;
 }
 
-/** How many changes are looked at. */
+/** Counts the history lookups that `run` performs. */
 function countedSteps(run: () => void): number {
   const { get } = Sequence.prototype;
   let steps = 0;

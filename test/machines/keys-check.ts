@@ -14,7 +14,7 @@ import { blindView, type Stage } from './stage.ts';
 
 export const plain = keyRange({ limit: 1000 });
 
-/** Everything that can be read of the keys, at every revision that is kept, is as it must be. */
+/** Checks range reads at every retained revision against the model. */
 export function checkReads(stage: Stage, model: ModelStage, bounds: KeyBounds): void {
   const { revision: newest, oldest } = model.keys;
   for (let revision = Math.max(oldest, 1); revision <= newest; revision += 1) {
@@ -54,7 +54,7 @@ function checkSorts(stage: Stage, model: ModelStage, bounds: KeyBounds): void {
 const compared = (a: string | number = '', b: string | number = ''): number =>
   a === b ? 0 : a < b ? -1 : 1;
 
-/** What a watcher is told from a place on, whatever fits into one message. */
+/** Checks the change feed against the model, reading it in very small pages. */
 export function checkChanges(
   stage: Stage,
   model: ModelStage,
@@ -91,7 +91,7 @@ export function checkChanges(
   assert.deepEqual(told, expected);
 }
 
-/** Leases, locks, and who waits. */
+/** Checks leases, locks and lock waiters against the model. */
 export function checkLocks(stage: Stage, model: ModelStage): void {
   const { keys: known, locks, lines } = model.keys;
   const there = grantedIn(model.draft);
@@ -135,7 +135,9 @@ function checkAttached(stage: Stage, model: ModelStage, lease: number): void {
   assert.equal(attached?.count, hanging.length + locks.length + waiting.length);
 }
 
-/** Compacts to a share of what is kept, or says how much is to be kept. */
+/**
+ * Compacts the model's history or sets its limit. Returns the operation and its expected result.
+ */
 export function forget(
   model: ModelStage,
   how: { readonly share: number } | { readonly setsMax: number },
@@ -148,7 +150,7 @@ export function forget(
   return { operations: [operation], expected };
 }
 
-/** No more is forgotten, and no less, than must be. */
+/** Checks that the machine and the model retain the same oldest revision. */
 export function checkOldest(stage: Stage, model: ModelStage): void {
   assert.equal(stage.keys.history.sets.first - 1, model.keys.oldest);
 }

@@ -3,30 +3,30 @@ import { checkForgetting } from './forgetting.ts';
 import { checkKeptPast } from './kept-past.ts';
 import { checkAborts, checkBytes, checkKeys, checkRestores, checkSteps } from './key-runs.ts';
 
-test('keys, locks and leases answer and show what their models do, now and in the past', t => {
+test('keys, locks and leases match their reference models at every retained revision', t => {
   t.is(checkKeys(300), undefined);
 });
 
-test('a transaction that is aborted at its end leaves nothing behind', t => {
+test('a transaction that aborts after its last operation has no effect', t => {
   t.is(checkAborts(100), undefined);
 });
 
-test('what was captured and restored goes on as if nothing had happened', t => {
+test('a key-value state restored from a snapshot behaves like the original', t => {
   t.is(checkRestores(100), undefined);
 });
 
-test('operations and answers are read as they were written, and what is damaged is refused', t => {
+test('operations and results round-trip through their codecs, and truncated input is rejected', t => {
   t.is(checkBytes(50), undefined);
 });
 
-test('the oldest of 10,000 revisions of a key is found in a few dozen steps', t => {
+test('reading the oldest of 10,000 versions of a key takes at most 100 lookups', t => {
   t.is(checkSteps(10_000, 100), undefined);
 });
 
-test('wherever the past of a key is cut that comes and goes, the rest of it stays', t => {
+test('compaction preserves the later versions of a key that is repeatedly deleted and recreated', t => {
   t.is(checkForgetting(), undefined);
 });
 
-test('as much of the past is kept as was said, by number, by bytes and by age', t => {
+test('history retention respects the count, size and age limits', t => {
   t.is(checkKeptPast(), undefined);
 });

@@ -40,7 +40,7 @@ const text = (stage: Stage, range = all, more: Partial<Wanted> = {}): string =>
 const refusal = (t: ExecutionContext, run: () => void): string | undefined =>
   t.throws(run, { instanceOf: QueryRefused })?.reason;
 
-test('a revision is a change set: they count from 1 without gap', t => {
+test('revisions start at 1 and increase only for transactions that change keys', t => {
   const stage = new Stage();
   t.is(stage.do(draft => put(draft, 'a', '1')).revision, 1);
   stage.do(draft => operations.range.apply(draft, { ...all, limit: 1, withValues: true }));
@@ -55,7 +55,7 @@ test('a revision is a change set: they count from 1 without gap', t => {
   t.is(read(stage)?.revision, 3);
 });
 
-test('a key carries its versions and its revisions, and begins anew after a deletion', t => {
+test('a key tracks its version and revisions, which reset after a delete', t => {
   const stage = new Stage();
   const put1 = (value: string) => stage.do(draft => put(draft, 'a', value)).item;
   t.like(put1('1'), { version: 1, createRevision: 1, modRevision: 1, bytes: 1 });
@@ -97,7 +97,7 @@ test('every revision can be read until it is compacted', t => {
   t.is(stage.keys.deleted.size, 0);
 });
 
-test('a comparison holds for all keys of a range, and for none as for a key that is absent', t => {
+test('a range comparison must hold for every key, and treats an empty range as an absent key', t => {
   const stage = new Stage();
   stage.do(draft => [put(draft, 'a', '5'), put(draft, 'b', '6')]);
   const holds = <Takes>(
@@ -115,7 +115,7 @@ test('a comparison holds for all keys of a range, and for none as for a key that
   }
 });
 
-test('whole numbers of 64 bits are exact, and do not wrap', t => {
+test('increments are exact for 64-bit integers and abort on overflow', t => {
   const stage = new Stage();
   const largest = String(2n ** 63n - 1n);
   stage.do(draft => put(draft, 'n', String(2n ** 63n - 2n)));
@@ -132,7 +132,7 @@ test('whole numbers of 64 bits are exact, and do not wrap', t => {
   t.is(text(stage, only('n')), `n=${largest}`);
 });
 
-test('a key with a time to live has a lease of its own, which ends with it', t => {
+test('a key with a TTL gets a private lease, which is removed with the key', t => {
   const stage = new Stage();
   const first = stage.do(draft => put(draft, 'a', '1', { ttlMs: 1000 })).item.lease;
   t.is(stage.do(draft => put(draft, 'a', '2', { ttlMs: 50 })).item.lease, first);
@@ -149,7 +149,7 @@ test('a key with a time to live has a lease of its own, which ends with it', t =
   t.is(stage.leases.granted.size, 0);
 });
 
-test('all keys of a lease go with it, in one revision', t => {
+test('revoking a lease deletes all its keys in one revision', t => {
   const stage = new Stage();
   const { lease } = stage.do(draft => leases.operations.grant.apply(draft, { ttlMs: 1000 }));
   for (const name of ['a', 'b', 'c']) stage.do(draft => put(draft, name, '1', { lease }));
@@ -164,7 +164,7 @@ test('all keys of a lease go with it, in one revision', t => {
   );
 });
 
-test('the keys of the cluster itself are neither seen nor touched', t => {
+test('puts and deletes of reserved keys are rejected', t => {
   const stage = new Stage();
   t.is(
     stage.run(draft => put(draft, '\0lock\0x', '1')),
@@ -176,7 +176,7 @@ test('the keys of the cluster itself are neither seen nor touched', t => {
   );
 });
 
-test('what is compacted is forgotten, and nothing of what is not', t => {
+test('compaction keeps later revisions readable and rejects a future revision', t => {
   const stage = new Stage();
   stage.do(draft => put(draft, 'a', '1'));
   stage.do(draft => remove(draft, only('a')));
@@ -192,7 +192,7 @@ test('what is compacted is forgotten, and nothing of what is not', t => {
   );
 });
 
-test('a watcher is told of what is kept, and who comes too late is told so', t => {
+test('a watch receives retained changes and is rejected for compacted revisions', t => {
   const stage = new Stage();
   for (const value of ['1', '2', '3']) stage.do(draft => put(draft, 'a', value));
   stage.do(draft => operations.compact.apply(draft, { revision: 1 }));
@@ -211,7 +211,7 @@ test('a watcher is told of what is kept, and who comes too late is told so', t =
   t.deepEqual(after(7, 1), { changes: [], through: 7 });
 });
 
-test('the past is forgotten by its age, where there is a limit to it', t => {
+test('history older than the age limit is compacted', t => {
   const stage = new Stage();
   stage.do(draft => operations.limit.apply(draft, { setsMax: 9, bytesMax: 9999, ageMs: 100 }));
   stage.nowMs = 10;
@@ -229,7 +229,7 @@ test('the past is forgotten by its age, where there is a limit to it', t => {
   t.is(text(stage, all, { revision: 1 }), 'a=1');
 });
 
-test('of a past that is too old, no more goes with one entry than may', t => {
+test('compaction by age respects the per-entry limit', t => {
   const stage = new Stage();
   stage.do(draft => operations.limit.apply(draft, { setsMax: 99, bytesMax: 99_999, ageMs: 100 }));
   for (let turn = 1; turn <= 25; turn += 1) stage.do(draft => put(draft, 'a', String(turn)));
@@ -245,7 +245,7 @@ test('of a past that is too old, no more goes with one entry than may', t => {
   t.is(text(stage, all, { revision: 25 }), 'a=25');
 });
 
-test('a cluster that was restored begins beyond the floor, without a past', t => {
+test('after a restore, revisions continue above the base index and the history is empty', t => {
   const stage = new Stage();
   stage.do(draft => put(draft, 'a', '1'));
   stage.do(draft => [put(draft, 'a', '2'), put(draft, 'b', '1')]);
@@ -260,7 +260,7 @@ test('a cluster that was restored begins beyond the floor, without a past', t =>
   );
 });
 
-test('a transaction returns no more than can be remembered', t => {
+test('a transaction aborts if it would return more than 64 KiB of values', t => {
   const stage = new Stage();
   stage.do(draft => put(draft, 'a', 'x'.repeat(64 * 1024)));
   stage.do(draft => put(draft, 'b', 'x'));
@@ -271,7 +271,7 @@ test('a transaction returns no more than can be remembered', t => {
   t.is(get(all), 'answerTooLarge');
 });
 
-test('operations are lines as they are typed, and what is no text stands there in base64', t => {
+test('key operations are formatted as prompt commands, with binary data in base64', t => {
   const odd = '\u00ff' as ByteString;
   const line = (name: ByteString, value: ByteString, more: Partial<Put> = {}) =>
     operations.put.text({
@@ -294,7 +294,7 @@ test('operations are lines as they are typed, and what is no text stands there i
   t.is(operations.add.text({ key: key('n'), by: -3 }), 'INCR n -3');
 });
 
-test('a transaction that would look through too many keys is refused', t => {
+test('a transaction aborts if it scans too many keys', t => {
   const stage = new Stage();
   for (let part = 0; part < 11; part += 1) {
     stage.do(draft => {

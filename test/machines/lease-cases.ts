@@ -8,7 +8,7 @@ const { grant, expire } = leases.operations;
 
 export const leaseCases: readonly Case[] = [
   {
-    title: 'a lease that the log has renewed since the leader looked goes on',
+    title: 'an expire operation is ignored if the lease was renewed after the leader checked it',
     play: () => {
       const stage = new Stage();
       const { lease } = stage.do(draft => grant.apply(draft, { ttlMs: 1000 }));

@@ -21,8 +21,8 @@ import type { Case } from '../fixtures/cases.ts';
 import { type OldLog, oldLogs } from '../fixtures/old-logs.ts';
 
 /*
- * Goal: wherever the snapshots of the servers of an old cluster were made, all of them come to the
- * same state of today. The logs and snapshots were written by the program as it was before.
+ * All servers of a version 0.1 cluster must upgrade to the same state, whichever snapshot each
+ * starts from. The fixture logs and snapshots were written by the legacy implementation.
  */
 
 const raise = encodeCommand({ type: 'raiseLevel', level: 1 });
@@ -35,7 +35,7 @@ const raisedAt = (log: OldLog) => {
   };
 };
 
-/** An old server whose snapshot reaches as far as `index`; 0: it has none. */
+/** Restores a legacy state from the snapshot at `index`. Index 0 gives an empty state. */
 function restored(
   { entries, snapshots }: OldLog,
   index: number,
@@ -66,10 +66,10 @@ const journalIn = (state: ReplicatedState): JournalState =>
 const textOf = (state: ReplicatedState): string =>
   Buffer.concat([...captureState(state)]).toString('base64');
 
-/** The old state, as it is at the moment of its upgrade. */
+/** Returns the legacy contents and log time at the point of the upgrade. */
 function beforeUpgrade(log: OldLog) {
   const before = restored(log, log.entries.length).old;
-  if (before === undefined) throw new Error('there is a snapshot behind the last entry');
+  if (before === undefined) throw new Error('the fixture has no snapshot at its last entry');
   const { term, wallMs } = raisedAt(log);
   const { clock, contents } = before;
   return { contents, nowMs: clock.nowMs + (clock.term === term ? wallMs - clock.wallMs : 0) };
@@ -79,7 +79,7 @@ const keysIn = (state: ReplicatedState): KeysState => state.states[keysSlot.name
 const grantedIn = (state: ReplicatedState): LeasesState['granted'] =>
   (state.states[leasesSlot.name] as LeasesState).granted;
 
-/** As version 0.1 wrote it. */
+/** Encodes a command in the format of version 0.1. */
 function oldPayload(header: object, data = ''): Buffer {
   const json = Buffer.from(JSON.stringify(header));
   const length = Buffer.alloc(4);
@@ -89,7 +89,7 @@ function oldPayload(header: object, data = ''): Buffer {
 
 export const legacyCases: readonly Case[] = [
   {
-    title: 'whatever snapshot an old server begins with, it comes to the same state',
+    title: 'a legacy server upgrades to the same state from any snapshot',
     play: () => {
       for (const log of oldLogs()) {
         const whole = upgradedFrom(log, 0);
@@ -106,7 +106,7 @@ export const legacyCases: readonly Case[] = [
     },
   },
   {
-    title: 'what was upgraded goes through a snapshot of today',
+    title: 'an upgraded state round-trips through a current snapshot',
     play: () => {
       for (const log of oldLogs()) {
         const state = upgradedFrom(log, 0);
@@ -117,7 +117,7 @@ export const legacyCases: readonly Case[] = [
     },
   },
   {
-    title: 'old keys keep values, versions, revisions and the time that they have left',
+    title: 'the upgrade preserves the values, versions, revisions and remaining TTLs of keys',
     play: () => {
       for (const log of oldLogs()) {
         const state = upgradedFrom(log, 0);
@@ -135,7 +135,7 @@ export const legacyCases: readonly Case[] = [
     },
   },
   {
-    title: 'old locks keep holders, tokens and the time that they have left',
+    title: 'the upgrade preserves the holders, tokens and remaining TTLs of locks',
     play: () => {
       for (const log of oldLogs()) {
         const state = upgradedFrom(log, 0);
@@ -153,7 +153,7 @@ export const legacyCases: readonly Case[] = [
     },
   },
   {
-    title: 'every old object is where the places say',
+    title: 'the upgrade preserves the log position of every journal entry',
     play: () => {
       for (const log of oldLogs()) {
         const { places, lastSeq, byBatchId } = journalIn(upgradedFrom(log, 0));
@@ -169,7 +169,7 @@ export const legacyCases: readonly Case[] = [
     },
   },
   {
-    title: 'what the archive lacks of an old snapshot is found in the log',
+    title: 'positions of unarchived journal entries in a legacy snapshot are recovered from the log',
     play: () => {
       for (const log of oldLogs()) {
         const { places, lastSeq: newest } = journalIn(upgradedFrom(log, 0));
@@ -192,11 +192,11 @@ export const legacyCases: readonly Case[] = [
     },
   },
   {
-    title: 'a log that begins with what is of today takes nothing old',
+    title: 'a legacy entry is rejected after an entry in the current format',
     play: () => {
       const [log] = oldLogs();
       const old = log?.entries.find(({ kind }) => kind === 'command');
-      if (old === undefined) throw new Error('there is a command');
+      if (old === undefined) throw new Error('the fixture log has no command');
       const state = createReplicatedState();
       const entry = { index: 1, term: 1, wallMs: 1, kind: 'command' as const };
       applyEntry(state, {
@@ -207,10 +207,10 @@ export const legacyCases: readonly Case[] = [
     },
   },
   {
-    title: 'what is of today has no effect on an old state, as at an old server',
+    title: 'current-format commands have no effect on a legacy state',
     play: () => {
       const [log] = oldLogs();
-      if (log === undefined) throw new Error('there is a log');
+      if (log === undefined) throw new Error('no legacy log fixture was found');
       const state = restored(log, 40);
       const index = log.entries.length + 1;
       const at = { term: 99, wallMs: 1, kind: 'command' as const };
@@ -235,7 +235,7 @@ export const legacyCases: readonly Case[] = [
     },
   },
   {
-    title: 'an old key is remembered by itself, and its answer is one of today',
+    title: 'a migrated idempotency key deduplicates requests with any fingerprint',
     play: () => {
       let total = 0;
       for (const log of oldLogs()) {
@@ -272,7 +272,7 @@ export const legacyCases: readonly Case[] = [
     },
   },
   {
-    title: 'a batch id that came twice has one row, wherever the old snapshots were made',
+    title: 'a batch ID that was used twice has one row after the upgrade',
     play: () => {
       const frame = { session: 1, ackedBelow: 0 };
       const put = { kind: 'put', batchId: 'again', count: 1, ...frame };
@@ -294,7 +294,7 @@ export const legacyCases: readonly Case[] = [
     },
   },
   {
-    title: 'whoever holds an old lock, and has asked for it again, holds it under its first token',
+    title: 'a legacy lock keeps its first token when the holder acquires it again',
     play: () => {
       const acquire = { op: 'acquire', lock: 'l', holder: 'x', ttlMs: 1000 };
       const frame = { session: 1, ackedBelow: 0, compare: [], success: [acquire], failure: [] };
@@ -312,10 +312,10 @@ export const legacyCases: readonly Case[] = [
     },
   },
   {
-    title: 'an old backup is raised beyond all that it has given out',
+    title: 'restoring a legacy backup upgrades it and advances its revisions and tokens',
     play: () => {
       const [log] = oldLogs();
-      if (log === undefined) throw new Error('there is a log');
+      if (log === undefined) throw new Error('no legacy log fixture was found');
       const floor = 1e12;
       const state = raisedState(restored(log, log.entries.length), floor);
       assert.equal(state.level, 1);

@@ -7,7 +7,7 @@ import { blindView, Stage } from './stage.ts';
 
 const { operations, queries, changes } = keys;
 
-/** A stage on which there is one lock. */
+/** A harness with helpers for a single lock. */
 class Door extends Stage {
   acquire(holder: string, ttlMs = 1000, waits = false) {
     const asked = { lock: 'l', holder, ttlMs, lease: undefined, waits };
@@ -37,7 +37,7 @@ class Door extends Stage {
   }
 }
 
-test('a lock has one holder, and tokens only grow', t => {
+test('a lock has one holder at a time, and its fencing tokens increase', t => {
   const door = new Door();
   const first = door.tokenFor('x');
   t.is(door.tokenFor('x'), first);
@@ -67,7 +67,7 @@ test('a holder that repeats its acquire never shortens its lock', t => {
   t.is(door.held?.found?.revision, 1);
 });
 
-test('who waits gets the lock in the change set in which it becomes free, in the order of coming', t => {
+test('waiters acquire a lock in FIFO order, in the revision that frees it', t => {
   const door = new Door();
   const first = door.tokenFor('a');
   t.like(door.acquire('b', 500, true), { token: undefined, ahead: 0 });
@@ -77,7 +77,7 @@ test('who waits gets the lock in the change set in which it becomes free, in the
   const before = changes.place(door.keys);
   door.release(first);
   t.like(door.held?.found, { holder: 'b', revision: before + 1, waiting: 1 });
-  // The lease of the holder ends, and with it that of the next in line.
+  // Revoke the leases of the holder and of the next waiter together.
   const over = [door.leaseOf('b'), door.leaseOf('c')];
   door.acquire('d', 500, true);
   door.do(draft => leases.operations.revoke.apply(draft, { leases: over }));
@@ -85,7 +85,7 @@ test('who waits gets the lock in the change set in which it becomes free, in the
   t.true((door.held?.found?.token ?? 0) > first);
 });
 
-test('who gives up its place in the line does not get the lock', t => {
+test('a waiter that leaves the queue does not acquire the lock', t => {
   const door = new Door();
   const first = door.tokenFor('a');
   const waiting = door.acquire('b', 500, true);
@@ -98,7 +98,7 @@ test('who gives up its place in the line does not get the lock', t => {
   t.is(door.leases.granted.size, 0);
 });
 
-test('what a lock becomes is told to whoever watches its key, and to nobody else', t => {
+test('lock changes appear in a watch on the lock key, but not in a watch on all user keys', t => {
   const door = new Door();
   const first = door.tokenFor('a');
   door.acquire('b', 500, true);

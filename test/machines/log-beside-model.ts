@@ -11,12 +11,12 @@ import { answerOf } from '../../src/simulation/models/model-transaction.ts';
 import { LogOn } from './runtime/log-on.ts';
 import { blindView } from './stage.ts';
 
-/** Machines on a log, beside what the models make of the same log. */
+/** Applies one log to both the real state machines and their reference models. */
 export class LogBesideModel {
   readonly log = new LogOn();
   readonly model = new ModelLog();
 
-  /** Undefined when both say the same; else what they say. */
+  /** Applies the transactions to both sides. Returns a description of any mismatch. */
   run(transactions: readonly Transaction[], sequence: number): string | undefined {
     const items = transactions.map((transaction, place) => ({
       sequence: sequence + place,
@@ -37,7 +37,7 @@ export class LogBesideModel {
     } as const;
     const told = itemsText(applyEntry(state, entry));
     const right = itemsText(this.model.apply(entry as unknown as Entry).applied);
-    return told === right ? undefined : `${told}\nbut the model: ${right}`;
+    return told === right ? undefined : `${told}\nbut the model returned: ${right}`;
   }
 
   get known(): Pick<Known, 'draft'> {
@@ -51,12 +51,12 @@ export class LogBesideModel {
   }
 }
 
-/** Undefined when the machine answers as the model does. */
+/** Runs a query on both sides. Returns a description of any mismatch. */
 export function wrongAnswer(beside: LogBesideModel, { name, query }: Question): string | undefined {
   const told = answerQuery(beside.states, name as 'jobs.get', query as { id: string }, {
     ...blindView,
   });
   const right = answerOf(beside.known.draft, name, query);
   const [a, b] = [told, right].map(answer => canonical(withoutTimes(answer)));
-  return a === b ? undefined : `${name} ${JSON.stringify(query)}: ${a}\nbut the model: ${b}`;
+  return a === b ? undefined : `${name} ${JSON.stringify(query)}: ${a}\nbut the model returned: ${b}`;
 }

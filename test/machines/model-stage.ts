@@ -10,8 +10,8 @@ type KeyChange = {
 };
 
 /**
- * The models of the machines without a log, as they stand in the simulator: plain maps that are
- * copied and searched from end to end. What they answer, the machines must answer.
+ * Runs the simulator's reference models without a log. They use plain maps, full copies and linear
+ * scans, and define the results that the real machines must return.
  */
 export class ModelStage {
   #now = emptyStates();
@@ -28,7 +28,7 @@ export class ModelStage {
     return keysDataOf(this.draft);
   }
 
-  /** One transaction: its result, or the reason why it had no effect. */
+  /** Runs one transaction and returns its result or abort reason. */
   run<Result>(body: (draft: ModelDraft) => Result): Result | string {
     this.#index += 1;
     const draft = this.draft;

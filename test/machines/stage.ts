@@ -11,10 +11,9 @@ import { keys } from '../../src/machines/kv/machine.ts';
 import { leases } from '../../src/machines/leases/machine.ts';
 import type { Operation } from '../../src/machines/runtime/registry.ts';
 
-/** Usually under test; what each knows of the others goes through drafts. */
 const usual: readonly Machine[] = [keys, leases];
 
-/** What a machine says of an operation. */
+/** Looks up the definition of an operation. */
 export function ruleOf({ op }: Operation): OperationRule<FieldShapes, FieldShapes> {
   const [machine, name = ''] = op.split('.');
   const rule = usual.find(one => one.name === machine)?.operations[name];
@@ -23,10 +22,10 @@ export function ruleOf({ op }: Operation): OperationRule<FieldShapes, FieldShape
 }
 
 type Part = PartRule<unknown> | DerivedRule<object, unknown>;
-/** The rows of each part that is kept, as bytes. */
+/** The encoded rows of each snapshot section. */
 export type Captured = Readonly<Record<string, readonly string[]>>;
 
-/** Some machines without a log: one transaction after the other, and what they make of the state. */
+/** Runs transactions directly against a set of state machines, without a log or sessions. */
 export class Stage {
   readonly #machines: readonly Machine[];
   states: States;
@@ -40,7 +39,7 @@ export class Stage {
     this.states = Object.fromEntries(machines.map(({ name, slot }) => [name, slot.create()]));
   }
 
-  /** One transaction: its result, or the reason why it had no effect. */
+  /** Runs one transaction and returns its result or abort reason. */
   run<Result>(body: (draft: Draft) => Result): Result | string {
     this.#index += 1;
     const at = { term: 1, index: this.#index, item: 0, nowMs: this.nowMs, wallMs: this.wallMs };
@@ -62,7 +61,7 @@ export class Stage {
     }
   }
 
-  /** One that must pass. */
+  /** Like `run`, but throws if the transaction aborts. */
   do<Result extends object>(body: (draft: Draft) => Result): Result {
     const result = this.run(body);
     if (typeof result === 'string') throw new Error(result);
@@ -89,7 +88,7 @@ export class Stage {
     return all;
   }
 
-  /** Another stage that goes on from a capture. */
+  /** Creates a harness from captured snapshot rows. */
   static restored(
     captured: Captured,
     { token, nowMs }: Pick<Stage, 'token' | 'nowMs'>,
@@ -120,7 +119,7 @@ function stateOf(name: string, parts: Machine['parts'], captured: Captured): obj
 const bytesOf = (shape: Shape<unknown>, row: unknown): string =>
   encode(shape, row).toString('latin1');
 
-/** Who asks does not lead, or knows nothing of what is left. */
+/** The query context of a follower, which does not know the remaining TTL of leases. */
 export const blindView: QueryView = {
   nowMs: 0,
   wallMs: 0,

@@ -160,7 +160,7 @@ function commandOf({ index, payload }: AppliedEntry, limits: StateLimits): Comma
   } catch (error) {
     if (!(error instanceof MalformedBytes)) throw error;
     throw new UnreadableEntry(
-      `cannot apply log entry ${index}: this version supports feature levels up to ` + `${limits.knownLevel} (${error.message}); start a newer version here`,
+      `cannot apply log entry ${index}: this version supports features up to level ` + `${limits.knownLevel} (${error.message}); start a newer version here`,
     );
   }
 }

@@ -10,15 +10,15 @@ import { openTurnstile } from '../../gateway/jobs-app.ts';
 import type * as OnLog from '../runtime/log-on.ts';
 import { CopiedHouse, filesOfPage } from './copied-house.ts';
 
-/* The machine of docs/adding-a-machine.md, in a copy of the program. */
+/* Builds and tests the example of docs/guides/custom-state-machines.md in a copy of the project. */
 
 const house = new CopiedHouse();
-test.before('it compiles', t => {
+test.before('the project compiles with the example machine', t => {
   t.is(house.run('typescript/bin/tsc', '-p', 'copy.json'), undefined);
 });
 test.after.always(() => house.remove());
 
-/** As the page shows it: the machine's folder is one of those in src/machines. */
+/** Rewrites imports as the guide shows them, for a machine that lives in src/machines. */
 const asShown = (source: string): string =>
   source
     .replaceAll('../../../src/machines/', '../')
@@ -26,12 +26,12 @@ const asShown = (source: string): string =>
     .replace(/import \{\n([^}]*),\n\}/, (_, names: string) => `import {${inLine(names)} }`);
 const inLine = (names: string): string => names.replaceAll(/\n? +/g, ' ');
 
-test('the page shows the code that the properties of this folder are about', t => {
+test('the code in the guide matches the tested counters.ts', t => {
   const source = asShown(readFileSync('test/machines/example/counters.ts', 'utf8'));
   t.is(filesOfPage().get('src/machines/counters/counters.ts'), source);
 });
 
-test('a new machine is three files and three lines', t => {
+test('adding a machine takes three new files and three registration lines', t => {
   t.deepEqual(house.added, [
     'src/machines/counters/counters.ts',
     'src/gateway/routes/counters.ts',
@@ -43,7 +43,7 @@ test('a new machine is three files and three lines', t => {
 });
 const linesOf = (path: string): number => filesOfPage().get(path)?.split('\n').length ?? 0;
 
-test('it lives by the rules of the house, and all that it says can be written and read', t => {
+test('the example machine passes the lint, import and codec checks', t => {
   const written = house.added.map(path => `${house.folder}/${path}`);
   t.is(
     house.run('@biomejs/biome/bin/biome', 'check', '--error-on-warnings', ...written),
@@ -53,14 +53,14 @@ test('it lives by the rules of the house, and all that it says can be written an
   t.is(house.run('ava/entrypoints/cli.mjs', ...tests), undefined);
 });
 
-/** Seeds in which servers know the newest commands, and start from snapshots. */
+/** Seeds whose servers reach the latest feature level and restart from snapshots. */
 const seeds = [534, 555, 646];
 const rules = 'src/machines/counters/counters.js';
 const model = 'src/simulation/models/counters-model.js';
-/** Counters go so early that some go within a seed. */
+/** Shortens the counters' lifetime, so that some expire during a simulation run. */
 const shortLived = [rules, model].map(path => [path, '60_000', '700'] as const);
 
-/** How often counters were asked for; or what is wrong. */
+/** Returns the number of counter queries, or the first violation. */
 async function runSeeds(folder: string): Promise<number | string> {
   const { runSeed } = await house.load<typeof RunSeed>('src/simulation/run-seed.js', folder);
   let asked = 0;
@@ -72,7 +72,7 @@ async function runSeeds(folder: string): Promise<number | string> {
   return asked;
 }
 
-test('the simulator draws it in its transactions, and the model judges it', async t => {
+test('the simulator exercises the example machine and detects bugs injected into it', async t => {
   const asked = await runSeeds(house.changed(shortLived));
   t.true(Number(asked) > 30, String(asked));
   const neverDue = [rules, 'endsAtMs > draft.at.nowMs', 'true'] as const;
@@ -89,10 +89,10 @@ const openLog = async (): Promise<Log> => {
   log.run({ type: 'raiseLevel', level: log.state.limits.knownLevel });
   return log;
 };
-/** Operations of a machine that only the copy knows. */
+/** Builds an operation whose type exists only in the project copy. */
 const count = (name: string, by: number) => ({ op: 'counters.add', name, by }) as never;
 
-test('what is due at once is spread over entries, in order, and no write waits for it', async t => {
+test('simultaneous expiries are spread over several entries in order, without blocking writes', async t => {
   const log = await openLog();
   const due = 2500;
   const { duePerEntryMax } = log.state.limits;
@@ -110,7 +110,7 @@ test('what is due at once is spread over entries, in order, and no write waits f
   log.restart();
   log.tick();
   t.deepEqual(left(), [...namesFrom(2 * duePerEntryMax), 'new']);
-  // One that is due and is counted first begins anew only when it is its turn.
+  // The remaining counters expire before this write, so the counter restarts from zero.
   t.like(log.do(count(name(due - 1), 5)), [{ value: 5 }]);
   t.deepEqual(left(), ['new', name(due - 1)]);
 
@@ -120,7 +120,7 @@ test('what is due at once is spread over entries, in order, and no write waits f
 });
 type Named = { readonly name: string };
 
-test('its routes answer, without a socket', async t => {
+test('the example HTTP routes increment and read counters', async t => {
   const log = await openLog();
   const { answerQuery } = await house.load<typeof Queries>('src/machines/runtime/query.js');
   const { createApp } = await house.load<typeof App>('src/gateway/app.js');

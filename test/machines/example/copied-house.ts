@@ -14,7 +14,7 @@ import { tmpdir } from 'node:os';
 import { dirname, join, resolve } from 'node:path';
 import { pathToFileURL } from 'node:url';
 
-/** What the page says of each file, from its first piece to its last. */
+/** Extracts the files in the guide by concatenating the code blocks labelled with each path. */
 export function filesOfPage(): ReadonlyMap<string, string> {
   const page = readFileSync('docs/adding-a-machine.md', 'utf8');
   const pieces = new Map<string, string[]>();
@@ -24,16 +24,16 @@ export function filesOfPage(): ReadonlyMap<string, string> {
   return new Map([...pieces].map(([path, codes]) => [path, codes.join('\n')]));
 }
 
-/** All tests would take three times as long. */
+/** Compiles only the tests that are needed. Compiling all would take three times as long. */
 const compiledThere = {
   extends: './tsconfig.json',
   include: ['src', 'test/architecture', 'test/machines/runtime'],
 };
 
-/** A copy of the program and its tests into which the machine of the page has been put. */
+/** A temporary copy of the project with the guide's example machine added. */
 export class CopiedHouse {
   readonly folder = mkdtempSync(join(tmpdir(), 'gossip-raft-house-'));
-  /** Files that the page has added, and lines that it has added to others. */
+  /** The files that the guide creates. `lines` holds the lines it appends to existing files. */
   readonly added: string[] = [];
   readonly lines: string[] = [];
   #planted = 0;
@@ -60,7 +60,7 @@ export class CopiedHouse {
     writeFileSync(place, text);
   }
 
-  /** Runs a program of the packages there, from its folder; what it has printed when it fails. */
+  /** Runs a tool from node_modules in the copy. Returns its output only if it fails. */
   run(program: string, ...flags: readonly string[]): string | undefined {
     const path = resolve('node_modules', program);
     try {
@@ -73,12 +73,12 @@ export class CopiedHouse {
     }
   }
 
-  /** A module of what was compiled there. The caller says what it is. */
+  /** Imports a compiled module from the copy. The module's type is not checked. */
   load<Module>(path: string, folder = this.folder): Promise<Module> {
     return import(pathToFileURL(join(folder, 'dist', path)).href) as Promise<Module>;
   }
 
-  /** Another copy of what was compiled, with some text of some of its files changed. */
+  /** Copies the compiled output, applies text replacements, and returns the new directory. */
   changed(changes: readonly (readonly [path: string, from: string, to: string])[]): string {
     this.#planted += 1;
     const folder = join(this.folder, `planted-${this.#planted}`);
@@ -87,7 +87,7 @@ export class CopiedHouse {
     for (const [path, from, to] of changes) {
       const place = join(folder, 'dist', path);
       const text = readFileSync(place, 'utf8');
-      if (!text.includes(from)) throw new Error(`${path} does not say: ${from}`);
+      if (!text.includes(from)) throw new Error(`${path} does not contain: ${from}`);
       writeFileSync(place, text.replace(from, to));
     }
     return folder;

@@ -19,7 +19,7 @@ const turn = fc.record({
 });
 type Turn = typeof turn extends fc.Arbitrary<infer T> ? T : never;
 
-/** What is due ends, and then the transaction is made; as the frame does it. */
+/** Fires due timers and then runs the transaction, as the runtime does. */
 function play(stage: Stage, { changes, isAborted, passedMs }: Turn): unknown {
   stage.nowMs += passedMs;
   const nextMs = due.nextMs(stage.states['counters'] as CountersState);
@@ -35,7 +35,7 @@ function play(stage: Stage, { changes, isAborted, passedMs }: Turn): unknown {
 
 type Naive = ReadonlyMap<string, { readonly value: number; readonly atMs: number }>;
 
-/** What is left of the counters, what they count then, and what is told. */
+/** The reference model: returns the next counters and the expected result. */
 function played(naive: Naive, nowMs: number, { changes, isAborted }: Turn): [Naive, unknown] {
   const living = new Map([...naive].filter(([, { atMs }]) => nowMs - atMs < 60_000));
   const next = new Map(living);
@@ -49,7 +49,7 @@ function played(naive: Naive, nowMs: number, { changes, isAborted }: Turn): [Nai
   return isAborted ? [living, 'last'] : [next, values];
 }
 
-test('counters count what naive ones count, and go when nobody has counted them for a minute', t => {
+test('counters match a reference model and expire a minute after their last update', t => {
   const property = fc.property(fc.array(turn, { maxLength: 30 }), turns => {
     const stage = stageOf();
     let naive: Naive = new Map();
@@ -77,7 +77,7 @@ test('an aborted transaction changes nothing in the table', t => {
   fc.assert(property, { includeErrorInReport: true });
 });
 
-test('a capture holds the table as it was, whatever changes while it is read', t => {
+test('a capture of the counter table is unaffected by later changes', t => {
   const turns = fc.array(turn, { maxLength: 10 });
   const property = fc.property(turns, turns, (first, second) => {
     const stage = stageOf();
@@ -90,7 +90,7 @@ test('a capture holds the table as it was, whatever changes while it is read', t
   fc.assert(property, { includeErrorInReport: true });
 });
 
-test('counters that were captured and restored go on as if nothing had happened', t => {
+test('counters restored from a snapshot behave like the originals', t => {
   const turns = fc.array(turn, { maxLength: 15 });
   const property = fc.property(turns, turns, (first, second) => {
     const stage = stageOf();
@@ -102,7 +102,7 @@ test('counters that were captured and restored go on as if nothing had happened'
   fc.assert(property, { includeErrorInReport: true });
 });
 
-test('a condition and a query see what stands there', t => {
+test('the atLeast condition and the get query see the current counter value', t => {
   const stage = stageOf();
   const add = (draft: Draft) => operations.add.apply(draft, { name: 'a', by: 2 });
   stage.do(draft => {
@@ -118,7 +118,7 @@ test('a condition and a query see what stands there', t => {
   t.is(operations.add.text({ name: 'a b', by: 2 }), 'COUNT "a b" 2');
 });
 
-test('the first of a table is the one that is due next', t => {
+test('CounterTable iterates in expiry order', t => {
   const table = new CounterTable();
   const counter = (name: string, endsAtMs: number): Counter => ({ name, value: 1, endsAtMs });
   table.put(counter('a', 1));

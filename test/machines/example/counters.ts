@@ -10,17 +10,17 @@ import {
   query,
 } from '../../../src/machines/contract/machine.ts';
 
-/** A counter as it is kept: never changed, but replaced. */
+/** A stored counter. Records are immutable; an update replaces the record. */
 export type Counter = {
   readonly name: string;
   readonly value: number;
-  /** By the clock of the log; it goes then. */
+  /** Log time at which the counter expires. */
   readonly endsAtMs: number;
 };
 
-/** A table: it is changed where it stands, so only when a transaction has passed. */
+/** A mutable table. Modify it only when a transaction commits. */
 export class CounterTable {
-  /** All live equally long, and the time never goes back: the first one ends first. */
+  /** All counters have the same lifetime, so insertion order is also expiry order. */
   #counters = new Map<string, Counter>();
   #isHeld = false;
 
@@ -42,13 +42,13 @@ export class CounterTable {
   }
 
   remove(name: string): void {
-    // Whoever changes the table next leaves it to the capture, and goes on with a copy.
+    // Copy on write: a capture may still be reading the current map.
     if (this.#isHeld) this.#counters = new Map(this.#counters);
     this.#isHeld = false;
     this.#counters.delete(name);
   }
 
-  /** In O(1). */
+  /** Returns a point-in-time view of the counters in O(1). */
   capture(): Iterable<Counter> {
     this.#isHeld = true;
     return this.#counters.values();
@@ -65,7 +65,7 @@ const countersSlot: Slot<CountersState, 'counters'> = {
 const lifetimeMs = 60_000;
 const name = text({ min: 1, max: 1024 });
 
-/** What the transaction has written so far, and the table does not show yet. */
+/** Returns the transaction's pending writes, which reach the table at commit. */
 const written = (draft: Draft): Map<string, Counter> =>
   draft.notes(countersSlot, () => {
     const counters = new Map<string, Counter>();
@@ -116,7 +116,7 @@ function end(draft: Draft, limit: number): number {
   return over.length;
 }
 
-/** Counters that nobody has counted for a minute go by themselves. */
+/** Named counters that expire one minute after their last update. */
 export const counters = machine(countersSlot, {
   code: 7,
   since: 5,

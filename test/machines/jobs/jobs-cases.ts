@@ -9,7 +9,7 @@ import { Stage } from '../stage.ts';
 
 const { add, steer } = jobs.operations;
 
-/** So many jobs in one queue; and what becomes of them. */
+/** Creates a harness with `count` jobs in one queue. */
 function queueOf(count: number, delayMs = 0) {
   const stage = new Stage([jobs]);
   const job = {
@@ -33,10 +33,10 @@ function queueOf(count: number, delayMs = 0) {
 const idsFrom = (first: number, count: number): string[] =>
   Array.from({ length: count }, (_, place) => `j-${first + place}`);
 
-/** What random logs are too short for. */
+/** Scenarios that the random logs are too short to reach. */
 export const jobsCases: readonly Case[] = [
   {
-    title: 'no more than so much happens by itself in one entry, and the rest in the next',
+    title: 'job timers beyond the per-entry limit fire with the next entry',
     play: () => {
       const { stage, table } = queueOf(5, 10);
       stage.nowMs = 10;
@@ -53,7 +53,7 @@ export const jobsCases: readonly Case[] = [
     },
   },
   {
-    title: 'a snapshot shows the jobs as they were when it was begun',
+    title: 'a snapshot contains the jobs as they were at capture time',
     play: () => {
       const { do: run, table } = queueOf(200);
       const captured = rows.capture(table);
@@ -63,14 +63,14 @@ export const jobsCases: readonly Case[] = [
     },
   },
   {
-    title: 'of those at rest the oldest go when there are too many',
+    title: 'the oldest terminal jobs are evicted when the retention count is exceeded',
     play: () => {
       const { do: run, table, stage } = queueOf(1002);
       for (const first of [1, 1001]) {
         const ids = idsFrom(first, first === 1 ? 1000 : 2);
         run(draft => steer.apply(draft, { action: 'cancel', ids }));
       }
-      // Whoever waits for one of them can read it first.
+      // Eviction waits for a grace period, so that clients can still read the results.
       assert.equal(table.size, 1002);
       stage.nowMs += 10_000;
       run(draft => ({ ended: jobs.due.end(draft, 1000) }));

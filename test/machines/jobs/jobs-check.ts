@@ -12,7 +12,7 @@ import { LogBesideModel, wrongAnswer } from '../log-beside-model.ts';
 const entriesMax = 60;
 const ttlMs = 100;
 
-/** Something that people and workers do with jobs, now and then in vain. */
+/** Generates a random transaction of job and schedule operations. Some of them abort. */
 function anyTransaction(random: Random, known: Known): Transaction {
   const operations = (count: number): Operation[] =>
     Array.from({ length: count }, (_, place) => {
@@ -21,7 +21,7 @@ function anyTransaction(random: Random, known: Known): Transaction {
     });
   const compare = random.chance(0.2) ? [jobsModel.condition(random, known)] : [];
   const success = operations(1 + random.below(3));
-  // Whoever guards a lock that nobody holds is aborted, after all the rest was done.
+  // A guard on an unheld lock aborts the transaction after the other operations have run.
   const guard: Operation = { op: 'keys.guard', lock: 'nobody’s', token: 1 };
   return {
     compare: compare.flatMap(one => one ?? []),
@@ -30,7 +30,7 @@ function anyTransaction(random: Random, known: Known): Transaction {
   };
 }
 
-/** Plays many logs; tells the first thing that is wrong. */
+/** Checks `count` random logs against the reference model and returns the first mismatch. */
 export function checkJobs(count: number): string | undefined {
   for (let seed = 1; seed <= count; seed += 1) {
     const wrong = wrongOfJobs(seed);
@@ -39,7 +39,7 @@ export function checkJobs(count: number): string | undefined {
   return undefined;
 }
 
-/** Plays one log; tells what is wrong with what the machine makes of it. */
+/** Checks one random log against the reference model. */
 function wrongOfJobs(seed: number): string | undefined {
   const random = new Random(seed);
   const beside = new LogBesideModel();

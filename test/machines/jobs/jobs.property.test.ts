@@ -2,7 +2,7 @@ import test from 'ava';
 import { jobsCases } from './jobs-cases.ts';
 import { checkJobs } from './jobs-check.ts';
 
-test('jobs are what the model says, also through snapshots and transactions in vain', t => {
+test('the jobs machine matches the reference model across snapshots and aborted transactions', t => {
   t.is(checkJobs(100), undefined);
 });
 

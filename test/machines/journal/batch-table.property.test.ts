@@ -4,12 +4,12 @@ import { BatchTable, type PostedBatch } from '../../../src/machines/journal/batc
 
 const step = fc.record({
   count: fc.integer({ min: 1, max: 60 }),
-  /** Of so many ids: some come again. */
+  /** Size of the ID space. A small one causes IDs to be reused. */
   ids: fc.constantFrom(3, 40, 100_000),
   isCapture: fc.constantFrom(false, false, true),
 });
 
-test('the newest batches are found by their ids, also through captures, and older ones are not', t => {
+test('BatchTable finds recent batches by ID and evicts old ones, across snapshots', t => {
   const plans = fc.array(step, { maxLength: 30, size: 'max' });
   const property = fc.property(plans, fc.constantFrom(1, 50, 3000), (steps, rowsMax) => {
     let table = new BatchTable(rowsMax);

@@ -12,7 +12,7 @@ import type { Result } from '../../../src/machines/runtime/result.ts';
 import type { TransactionResult } from '../../../src/machines/runtime/transaction.ts';
 import { valueBySeed } from '../../common/codec/chance-reader.ts';
 
-/** What one machine declares under a name. */
+/** A codec that a machine declares, with its qualified name. */
 export type Declared = { readonly name: string; readonly shape: Shape<unknown> };
 
 const declared = (
@@ -47,7 +47,7 @@ export const rows: readonly Declared[] = machines.flatMap(({ name, parts }) =>
   ),
 );
 
-/** Some of these by a seed, each with its name under `tag`. */
+/** Generates `count` values from a seed, each with its codec's name in the property `tag`. */
 function some<Value>(tag: string, all: readonly Declared[], seed: number, count: number): Value[] {
   return Array.from({ length: count }, (_, place) => {
     const { name, shape } = all[(seed + 7 * place) % all.length] as Declared;

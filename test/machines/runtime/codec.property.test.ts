@@ -33,13 +33,13 @@ const all: Readonly<Record<string, readonly Declared[]>> = {
   answer: answers,
   condition: conditions,
   query: queries,
-  'answer to a query': queryAnswers,
-  'watch and change': changes,
-  'row of a snapshot': rows,
+  'query result': queryAnswers,
+  'watch filter and event': changes,
+  'snapshot row': rows,
 };
 
 for (const [what, list] of Object.entries(all)) {
-  test(`every ${what} of every machine: one way to write it, and nothing else is read`, t => {
+  test(`every ${what} codec accepts only the canonical encoding`, t => {
     t.true(list.length >= 2);
     for (const { name, shape } of list) {
       const property = fc.property(seeds, seed => {
@@ -50,7 +50,7 @@ for (const [what, list] of Object.entries(all)) {
   });
 }
 
-/** Commands as a shape, for the same checks. */
+/** Wraps the command encoding as a codec, so that the same checks apply. */
 const commandShape: Shape<unknown> = {
   write: (writer, command) => writer.raw(encodeCommand(command as Command)),
   read: reader => decodeCommand(reader.raw(reader.remainingBytes)),
@@ -62,7 +62,7 @@ const flipped = (bytes: Buffer, place: number, mask: number): Buffer => {
   return copy;
 };
 
-test('every command and every result: one way to write it, and nothing else is read', t => {
+test('the command and result codecs accept only the canonical encoding', t => {
   const kinds = [
     { shape: commandShape, of: (seed: number) => encodeCommand(anyCommand(seed)) },
     { shape: resultShape as Shape<unknown>, of: (seed: number) => encodeResult(anyResult(seed)) },
@@ -84,7 +84,7 @@ test('every command and every result: one way to write it, and nothing else is r
   }
 });
 
-test('commands and results come back as they were', t => {
+test('commands and results round-trip through their codecs', t => {
   const property = fc.property(seeds, seed => {
     const command = anyCommand(seed);
     t.deepEqual(encodeCommand(decodeCommand(encodeCommand(command))), encodeCommand(command));
@@ -96,7 +96,7 @@ test('commands and results come back as they were', t => {
   fc.assert(property, { numRuns: 300 });
 });
 
-test('a command that is cut short is refused', t => {
+test('decodeCommand rejects a truncated command', t => {
   const property = fc.property(seeds, seed => {
     const bytes = encodeCommand(anyCommand(seed));
     for (let length = 0; length < Math.min(bytes.length, 400); length += 1) {
@@ -106,7 +106,7 @@ test('a command that is cut short is refused', t => {
   fc.assert(property, { numRuns: 50 });
 });
 
-test('decoding answers for any bytes', t => {
+test('arbitrary bytes either decode or are rejected as malformed', t => {
   const head = fc.constantFrom([], [1], [2], [3], [4], [4, 1, 1, 1], [4, 1, 1, 1, 1, 0]);
   const property = fc.property(head, fc.uint8Array({ maxLength: 80 }), (begin, rest) => {
     const bytes = Buffer.from([...begin, ...rest]);
@@ -116,7 +116,7 @@ test('decoding answers for any bytes', t => {
   fc.assert(property, { numRuns: 3000 });
 });
 
-test('requests that were put into bytes one by one make the same entry as all of them at once', t => {
+test('encodeTransact with pre-encoded requests produces the same bytes as encodeCommand', t => {
   const property = fc.property(seeds, seed => {
     const command = anyCommand(8 * seed + 5);
     if (command.type !== 'transact') return t.fail();
@@ -129,7 +129,7 @@ test('requests that were put into bytes one by one make the same entry as all of
   fc.assert(property, { numRuns: 100 });
 });
 
-test('a transaction, and an entry, hold so much and no more', t => {
+test('encoding enforces the limits on operations per transaction and transactions per entry', t => {
   const operation = anyOperations(1, 1)[0];
   if (operation === undefined) return t.fail();
   const transact = (count: number, items = 1) =>

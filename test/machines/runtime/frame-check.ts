@@ -20,9 +20,8 @@ import { append } from './log-on.ts';
 import { NaiveFrame } from './naive-frame.ts';
 
 /*
- * Any entries, under any leaders: the frame answers each of the callers that share one what a naive
- * one answers, holds what that holds, and goes on the same after a snapshot; and a cluster that is
- * restored from a backup gives out nothing twice.
+ * Compares the runtime with a reference model over random entries and leader changes. Results and
+ * state must match, also after a snapshot, and a restore from backup must never reissue an ID.
  */
 
 const idempotency = { promisedMs: 300, lifetimeMs: 3000, maxBytes: 4 * (bytesPerUse + 20) };
@@ -40,7 +39,7 @@ const operation: fc.Arbitrary<Operation> = fc.oneof(
     arbitrary: fc.integer({ min: 1, max: 3 }).map(count => append(`of ${count}`, count)),
   },
   { weight: 1, arbitrary: fc.constant({ op: 'leases.grant' as const, ttlMs: 100 }) },
-  // Nobody holds it: whatever stands before it in its transaction must leave no trace.
+  // The lock is not held, so this aborts and must roll back the earlier operations.
   {
     weight: 1,
     arbitrary: fc.constant({ op: 'keys.release' as const, lock: 'l' as never, token: 1 }),
@@ -64,9 +63,9 @@ const step = fc.record({
   ackedBelow: fc.constantFrom(0, 0, 0, 5, 20),
   passedMs: fc.constantFrom(0, 1, 50, 100, 150, 1000),
   isNewLeader: fc.constantFrom(false, false, false, true),
-  /** What the clock of a new leader shows more or less than that of the one before. */
+  /** Offset of a new leader's wall clock from the previous leader's. */
   jumpMs: fc.integer({ min: -1_000_000, max: 1_000_000 }),
-  /** What the state goes through before the entry. */
+  /** Whether to restore the state from a snapshot or a backup before the entry. */
   file: fc.option(fc.constantFrom('snapshot', 'snapshot', 'snapshot', 'backup'), { freq: 5 }),
 });
 type Step = typeof step extends fc.Arbitrary<infer T> ? T : never;
@@ -82,14 +81,14 @@ class Twins {
   readonly #naive = new NaiveFrame({ ...idempotency, bytesPerUse });
   #at = { index: 0, term: 1, wallMs: 2_000_000_000 };
   #session = 0;
-  /** Of before the last restore; else of nobody. */
+  /** The session from before the last restore, or an ID that was never opened. */
   #lostSession = 99;
 
   constructor() {
     this.#open();
   }
 
-  /** What differs after a step; undefined when nothing does. */
+  /** Runs one step on both sides. Returns a description of any mismatch. */
   run({
     items,
     isLost,
@@ -112,12 +111,12 @@ class Twins {
     );
     const told = outcomes.map(({ result, hadEffect }) => ({ result: compared(result), hadEffect }));
     if (!isDeepStrictEqual(told, right)) {
-      return `${JSON.stringify(items)}: ${JSON.stringify(told)}, not ${JSON.stringify(right)}`;
+      return `${JSON.stringify(items)}: got ${JSON.stringify(told)}, expected ${JSON.stringify(right)}`;
     }
     return this.#differenceOfContents();
   }
 
-  /** From here on it is another cluster, and the old one may have gone on. */
+  /** Simulates restoring a new cluster from a backup. */
   #restore(): void {
     const floor = floorBeyond(this.#at.index);
     this.#state = raisedState(this.#state, floor);
@@ -152,7 +151,7 @@ class Twins {
     const batches = [...store.batches.values()];
     const right = { nowMs, token: store.token, lastSeq: store.lastSeq, batches };
     if (isDeepStrictEqual(holds, right)) return undefined;
-    return `the state holds ${JSON.stringify(holds)}, not ${JSON.stringify(right)}`;
+    return `the state is ${JSON.stringify(holds)}, expected ${JSON.stringify(right)}`;
   }
 }
 
@@ -160,7 +159,7 @@ function answerBytes(result: Result | undefined): number {
   return result?.type === 'remembered' ? encode(transactionResultShape, result.result).length : 0;
 }
 
-/** Of an answer about a key only its value: the rest is the keys' own affair. */
+/** Reduces key results to their value and revision. The key-value tests cover the other fields. */
 function compared(result: unknown): object {
   const text = JSON.stringify(result, (_, value) =>
     value?.op === 'keys.add'
@@ -170,7 +169,7 @@ function compared(result: unknown): object {
   return JSON.parse(text) as object;
 }
 
-/** What is wrong with the frame; undefined when nothing was found. */
+/** Returns the first mismatch between the runtime and its model, if any. */
 export function checkFrame(runs: number): string | undefined {
   let wrong: string | undefined;
   const steps = fc.array(step, { minLength: 1, maxLength: 50, size: 'max' });

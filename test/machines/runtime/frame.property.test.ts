@@ -1,6 +1,6 @@
 import test from 'ava';
 import { checkFrame } from './frame-check.ts';
 
-test('every caller of every entry is answered as by a naive frame, also after snapshots', t => {
+test('the runtime returns the same results as its reference model, across snapshots and restores', t => {
   t.is(checkFrame(200), undefined);
 });

@@ -9,19 +9,19 @@ type Use = {
   readonly answer: string;
 };
 
-/** Compares a table with what was put into it. */
+/** Lists the differences between a table and its expected records. */
 function differences(table: UseTable, expected: ReadonlyMap<string, Use>): string[] {
   const wrong: string[] = [];
-  if (table.size !== expected.size) wrong.push(`${table.size} keys, not ${expected.size}`);
+  if (table.size !== expected.size) wrong.push(`found ${table.size} keys, expected ${expected.size}`);
   const [oldest] = expected.values();
-  if (table.oldestAtMs !== oldest?.atMs) wrong.push(`the oldest is of ${table.oldestAtMs}`);
+  if (table.oldestAtMs !== oldest?.atMs) wrong.push(`unexpected time of the oldest record: ${table.oldestAtMs}`);
   for (const [key, { fingerprint, ...use }] of expected) {
     const { answer, ...found } = table.find(key, fingerprint) ?? {};
     const text = JSON.stringify({ ...found, answer: Buffer.from(answer ?? []).toString() });
     const { answer: said, ...place } = use;
     const right = JSON.stringify({ ...place, isSame: true, answer: said });
-    if (text !== right) wrong.push(`${key}: ${text}, not ${right}`);
-    if (table.find(key, `${fingerprint}!`)?.isSame !== false) wrong.push(`${key}: any use is its`);
+    if (text !== right) wrong.push(`${key}: got ${text}, expected ${right}`);
+    if (table.find(key, `${fingerprint}!`)?.isSame !== false) wrong.push(`${key}: a different fingerprint matched`);
   }
   return wrong;
 }
@@ -38,7 +38,7 @@ const step = fc.record({
 
 type Step = typeof step extends fc.Arbitrary<infer T> ? T : never;
 
-/** A table beside a map of what must be in it. */
+/** An idempotency table paired with a Map of its expected contents. */
 class Twins {
   #table = new UseTable();
   readonly #expected = new Map<string, Use>();
@@ -55,7 +55,7 @@ class Twins {
     }
   }
 
-  /** What is captured does not change with the table. */
+  /** Restores the table from a capture, which must not include a record added afterwards. */
   goThroughCapture(): void {
     const pages = this.#table.capture();
     this.#table.add('later', 'use', { ...this.#at, answer: Buffer.from('later') });
@@ -84,7 +84,7 @@ class Twins {
   }
 }
 
-/** What is wrong with the table; undefined when nothing was found. */
+/** Returns the first mismatch between the table and its model, if any. */
 export function checkUseTable(runs: number): string | undefined {
   let wrong: string | undefined;
   const property = fc.property(fc.array(step, { maxLength: 40, size: 'max' }), steps => {

@@ -3,11 +3,11 @@ import { hashOf } from '../../../src/common/codec/murmur3.ts';
 import { bytesPerUse, UseTable } from '../../../src/machines/runtime/idempotency-table.ts';
 import { checkUseTable } from './idempotency-table-check.ts';
 
-test('what was added is found until it is dropped, the oldest first, also through captures', t => {
+test('the idempotency table finds records until they are evicted oldest first, across snapshots', t => {
   t.is(checkUseTable(50), undefined);
 });
 
-test('texts are hashed as MurmurHash3 (x86, 128 bits) hashes their UTF-16', t => {
+test('strings hash to the MurmurHash3 (x86, 128-bit) of their UTF-16 encoding', t => {
   const vectors: readonly (readonly [string, readonly number[]])[] = [
     ['', [0, 0, 0, 0]],
     ['a', [0x033bb196, 0xccef4fe1, 0xccef4fe1, 0xccef4fe1]],
@@ -18,7 +18,7 @@ test('texts are hashed as MurmurHash3 (x86, 128 bits) hashes their UTF-16', t =>
   for (const [text, hash] of vectors) t.deepEqual([...hashOf(text)], hash, text);
 });
 
-test('what is forgotten leaves its room to others, also in the middle of a page, also restored', t => {
+test('evicting part of a page reduces the table size, also after a restore', t => {
   const filled = (from: number): UseTable => {
     const table = new UseTable();
     for (let index = 1; index <= 100; index += 1) {
@@ -35,7 +35,7 @@ test('what is forgotten leaves its room to others, also in the middle of a page,
   t.is(restored.sizeBytes, filled(20).sizeBytes);
 });
 
-test('a page does not grow without bound, however long the answers are', t => {
+test('the size of an idempotency page stays bounded with large results', t => {
   const table = new UseTable();
   const answer = Buffer.alloc(60_000);
   for (let index = 1; index <= 100; index += 1) {

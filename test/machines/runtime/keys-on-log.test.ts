@@ -43,7 +43,7 @@ test('the branch that is not taken has no effect', t => {
   t.is(log.value('a'), '1');
 });
 
-test('a key that is counted up keeps its lease', t => {
+test('incrementing a key preserves its lease', t => {
   const log = opened();
   log.do({ op: 'leases.grant', ttlMs: 1000 }, { ...putKey('n', '1'), lease: 1 } as never);
   t.like(log.do(addTo('n', 1)), [{ item: { value: '2', version: 2, lease: 1 } }]);
@@ -58,7 +58,7 @@ test('a holder that repeats its acquire never shortens its lock, and keeps its t
   t.like(log.transact({ success: [acquire('l', 'y')] }), { reason: 'lockHeld' });
 });
 
-test('bytes are kept as they are', t => {
+test('binary keys and values survive a snapshot unchanged', t => {
   const log = opened();
   const all = byteStringOf(Uint8Array.from({ length: 256 }, (_, byte) => (byte + 1) % 256));
   log.do({ ...putKey('', ''), key: all, value: all } as never);

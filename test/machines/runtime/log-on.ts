@@ -23,12 +23,12 @@ export type Item = {
   readonly transaction: Partial<Transaction>;
 };
 
-/** A log that grows by an entry at a time, and what it makes of the state. */
+/** Applies commands to a replicated state as consecutive log entries. */
 export class LogOn {
   state: ReplicatedState;
   term = 1;
   wallMs = 1000;
-  /** Of the transactions that `transact` makes. */
+  /** The session that `transact` uses. */
   session = 0;
   #sequence = 0;
 
@@ -56,7 +56,7 @@ export class LogOn {
     this.run({ type: 'tick', idempotencyMaxBytes, operations });
   }
 
-  /** One entry of several callers. */
+  /** Applies one entry that contains several transactions. */
   entry(
     items: readonly Item[],
     { session = this.session, ackedBelow = 0 } = {},
@@ -69,16 +69,16 @@ export class LogOn {
     return this.run({ type: 'transact', session, ackedBelow, items: whole });
   }
 
-  /** The next transaction of the session, alone in its entry. */
+  /** Applies the session's next transaction in its own entry. */
   transact(transaction: Partial<Transaction>, named?: Idempotency): Result {
     this.#sequence += 1;
     const item = { sequence: this.#sequence, transaction, ...(named && { named }) };
     const [outcome] = this.entry([item], { ackedBelow: this.#sequence });
-    if (outcome === undefined) throw new Error('every transaction has an outcome');
+    if (outcome === undefined) throw new Error('the entry produced no result for the transaction');
     return outcome.result;
   }
 
-  /** The answers of one that must pass. */
+  /** Applies the operations and returns their results. Throws if the transaction fails. */
   do(...success: Operation[]): readonly Answer[] {
     const result = this.transact({ success });
     if (result.type !== 'done') throw new Error(JSON.stringify(result));
@@ -97,13 +97,13 @@ export class LogOn {
     return this.keys.keys.get(utf8BytesOf(key))?.value;
   }
 
-  /** Goes on from a snapshot of itself. */
+  /** Replaces the state with one restored from its snapshot. */
   restart(): void {
     this.state = restored(recordsOf(this.state), this.state);
   }
 }
 
-/** The state in records, as text that can be compared. */
+/** Serializes a state's snapshot records to a string for comparison. */
 export const textOf = (state: ReplicatedState): string =>
   recordsOf(state)
     .map(record => Buffer.from(record).toString('latin1'))
@@ -118,7 +118,7 @@ export function restored(
   { limits }: Pick<ReplicatedState, 'limits'>,
 ): ReplicatedState {
   const builder = new StateBuilder(limits);
-  // In memory of their own, as they come from a file.
+  // Copy each record, as reading it from a file would.
   for (const record of records) builder.add(Uint8Array.from(record));
   return builder.finish();
 }

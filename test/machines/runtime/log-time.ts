@@ -8,18 +8,17 @@ import {
 import { happen, makeLeader, ofType, replica } from '../../consensus/fixtures.ts';
 
 /*
- * Leaders with any wall clocks follow each other, each with some of the log of those before. The
- * clock of the log that is left must have moved with the monotonic clock of each of them while it
- * made the entries that are left, and by nothing else.
+ * Runs a series of leaders with arbitrary wall clocks, each inheriting a prefix of the log. Log
+ * time must equal the sum of the monotonic time that each leader's surviving entries span.
  */
 
 const day = 24 * 60 * 60 * 1000;
 
 const leader = fc.record({
-  /** How many entries of the log before are not in its log. */
+  /** Number of trailing entries of the previous log that this leader lacks. */
   lacks: fc.nat({ max: 4 }),
   startsAt: fc.double({ min: 1000, max: 1e9, noNaN: true }),
-  /** Between its proposals, on its monotonic clock; and what its wall clock shows then. */
+  /** For each proposal, the monotonic time since the previous one and the wall-clock time. */
   proposals: fc.array(
     fc.record({
       passedMs: fc.double({ min: 0, max: 5000, noNaN: true }),
@@ -29,7 +28,7 @@ const leader = fc.record({
   ),
 });
 type Leader = typeof leader extends fc.Arbitrary<infer T> ? T : never;
-/** An entry, and what has passed for its leader since the one before it of the same leader. */
+/** An entry and the leader's monotonic time when it was appended. */
 type Made = { readonly entry: Entry; readonly atMs: number };
 
 const payload = encodeCommand({ type: 'tick', idempotencyMaxBytes: undefined, operations: [] });
@@ -69,12 +68,12 @@ function wrongTime(made: readonly Made[]): string | undefined {
     const expectedMs = [...passedOf.values()].reduce((sum, passedMs) => sum + passedMs, 0);
     const { nowMs } = state.clock;
     if (nowMs === expectedMs) continue;
-    return `the log's clock shows ${nowMs} at ${entry.term}.${entry.index}, not ${expectedMs}`;
+    return `log time is ${nowMs} at entry ${entry.term}.${entry.index}, expected ${expectedMs}`;
   }
   return undefined;
 }
 
-/** What is wrong with the time of the log; undefined when nothing was found. */
+/** Returns the first deviation from the expected log time, if any. */
 export function checkLogTime(runs: number): string | undefined {
   let wrong: string | undefined;
   const property = fc.property(fc.array(leader, { maxLength: 6 }), leaders => {

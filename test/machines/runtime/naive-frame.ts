@@ -2,15 +2,15 @@ import type { CommandItem } from '../../../src/machines/runtime/command.ts';
 import type { Operation } from '../../../src/machines/runtime/registry.ts';
 
 /*
- * The frame as a reader of the docs would write it: sessions, idempotency keys and transactions in
- * plain maps, everything copied for every transaction. What it answers, the real one must answer.
- * Of the machines it knows counters and the journal; the keys have naive ones of their own.
+ * A reference model of the runtime: sessions, idempotency keys and transactions in plain maps,
+ * copied for every transaction. It supports only a few operations; the machines have their own
+ * models.
  */
 
 type Use = {
   readonly fingerprint: string;
   readonly answer: object;
-  /** How long the answer is in bytes. */
+  /** Size of the encoded result. */
   readonly bytes: number;
   readonly at: object;
   readonly ms: number;
@@ -25,7 +25,7 @@ type Store = {
 };
 export type NaiveEntry = { readonly index: number; readonly term: number; readonly wallMs: number };
 export type NaiveLimits = {
-  /** What a key takes beside its answer, and all of them at most. */
+  /** Size of one idempotency record, excluding its result. */
   readonly bytesPerUse: number;
   readonly maxBytes: number;
   readonly promisedMs: number;
@@ -64,7 +64,7 @@ export class NaiveFrame {
     this.#sessions.set(id, { answers: new Map(), floor: 0 });
   }
 
-  /** What becomes of a cluster that is restored from a backup. */
+  /** Models a restore from backup. */
   raise(floor: number): void {
     this.#sessions.clear();
     this.store.token = Math.max(this.store.token, floor);
@@ -146,7 +146,7 @@ export class NaiveFrame {
     return { result: { type: 'done', succeeded: true, answers }, hadEffect: true };
   }
 
-  /** What of an answer is compared. */
+  /** Applies an operation and returns the result fields that the check compares. */
   #operate({ term, index }: NaiveEntry, operation: Operation): object {
     const { store } = this;
     switch (operation.op) {
@@ -173,7 +173,7 @@ export class NaiveFrame {
       case 'keys.release':
         throw new Refused('staleToken');
       default:
-        throw new Error(`nobody here knows ${operation.op}`);
+        throw new Error(`the runtime model does not support ${operation.op}`);
     }
   }
 }

@@ -51,7 +51,7 @@ const lineOf = (transaction: Transaction): string => {
 };
 const only = (...success: Operation[]): Transaction => ({ compare: [], success, failure: [] });
 
-test('a line of the record says all that the operation was, in one line', t => {
+test('a transaction round-trips through a single line of logs.txt', t => {
   const property = fc.property(fc.array(operation, { minLength: 1, maxLength: 3 }), operations => {
     const line = lineOf(only(...operations));
     t.notRegex(line, /[\n\r]/);
@@ -62,14 +62,14 @@ test('a line of the record says all that the operation was, in one line', t => {
   fc.assert(property);
 });
 
-test('objects that were put come back as the same bytes', t => {
+test('journal entries round-trip through logs.txt byte for byte', t => {
   const property = fc.property(fc.json(), text => {
     const data = Buffer.from(`[{"a":${text}}]`);
     const put = { op: 'journal.append', batchId: 'b', count: 1, data } as const;
     const restored = restoredCommand(lineOf(only(put)));
     if (restored?.type !== 'putAll') t.fail(text);
     else t.is(Buffer.from(restored.data).toString(), data.toString());
-    // In a transaction with others too, numbers keep all their digits.
+    // Numbers must also keep all their digits inside a TXN line.
     const among = restoredCommand(lineOf(only(put, append('c'))));
     if (among?.type !== 'transact') return t.fail(text);
     const [first] = among.transaction.success;
@@ -79,7 +79,7 @@ test('objects that were put come back as the same bytes', t => {
   fc.assert(property);
 });
 
-test('every transaction that shares an entry has a line', t => {
+test('each transaction of a batched entry gets its own line', t => {
   const items = [only(append('a')), only(acquire('l', 'x')), only()].map(
     (transaction, sequence) => ({
       ...{ sequence, idempotency: undefined },
@@ -97,11 +97,11 @@ test('every transaction that shares an entry has a line', t => {
   t.deepEqual(commandTexts(tick), ['TICK', 'PUT_ALL [{}]']);
 });
 
-test('what shares an entry with the line before it is read like any other', t => {
+test('the parser ignores the "&" prefix of a line from a batched entry', t => {
   t.deepEqual(restoredCommand('& INCR a 1 7'), restoredCommand('INCR a 1 7'));
 });
 
-test('a transaction of version 0.1 is read as one of today', t => {
+test('a TXN line of version 0.1 is converted to a current transaction', t => {
   const parts = {
     compare: [
       { what: 'version', key: 'a', is: '=', number: 0 },
@@ -144,7 +144,7 @@ test('a transaction of version 0.1 is read as one of today', t => {
   });
 });
 
-test('what was written under a lock is written again, though nobody holds the lock', t => {
+test('parsing drops lock guards and leased keys, and keeps the other writes', t => {
   const guard = { op: 'keys.guard', lock: 'l', token: 7 } as const;
   const token = { on: 'keys.token', lock: 'l', token: 7 } as const;
   const hung = { ...putKey('gone', 'with its lease'), lease: 3 } as Operation;
@@ -154,7 +154,7 @@ test('what was written under a lock is written again, though nobody holds the lo
   t.deepEqual(read, { type: 'transact', transaction: plain });
 });
 
-test('what nobody has to restore is left out, and what nobody wrote is refused', t => {
+test('the parser skips lines that need no replay and rejects malformed lines', t => {
   for (const line of [
     'NO-OP 1',
     'SESSION 1',

@@ -14,7 +14,7 @@ import { knownLevel } from '../../../src/machines/runtime/transaction.ts';
 import { addTo, putKey } from '../../fixtures/commands.ts';
 import { acquire, append, LogOn, textOf } from './log-on.ts';
 
-/** Of an answer to the append of one object, whose batch's id is a letter. */
+/** Encoded size of the result of appending one journal entry with a one-letter batch ID. */
 const answerBytes = 10;
 const minute = 60 * 1000;
 const hour = 60 * minute;
@@ -25,13 +25,13 @@ const opened = (state = createReplicatedState()): LogOn => {
   return log;
 };
 
-/** The single answer of a transaction that was done, or done before. */
+/** Returns the first operation result of a successful or replayed transaction. */
 function answerOf(result: Result | undefined): object | undefined {
   if (result?.type === 'remembered') return answerOf(result.result);
   return result?.type === 'done' ? result.answers[0] : undefined;
 }
 
-test('the id of a session is the index of its entry; objects count on over all sessions', t => {
+test('a session ID is its log index, and journal numbering is shared by all sessions', t => {
   const log = new LogOn();
   t.is(log.open(), 1);
   t.is(log.open(), 2);
@@ -44,7 +44,7 @@ test('the id of a session is the index of its entry; objects count on over all s
   t.like(log.journal.byBatchId.get('a'), { first: 1, last: 3, term: 1, index: 3 });
 });
 
-test('a repeated transaction has its first answer and no second effect', t => {
+test('a retried transaction returns its original result and is not applied again', t => {
   const log = opened();
   const item = { sequence: 5, transaction: { success: [append('a'), addTo('n', 7)] } };
   const [first] = log.entry([item]);
@@ -57,7 +57,7 @@ test('a repeated transaction has its first answer and no second effect', t => {
   t.is(textOf(log.state).length, before);
 });
 
-test('the same sequence twice in one entry counts once', t => {
+test('a sequence number repeated within one entry is applied once', t => {
   const log = opened();
   const item = { sequence: 1, transaction: { success: [addTo('n', 1)] } };
   const [first, second, third] = log.entry([item, item, { ...item, sequence: 2 }]);
@@ -69,7 +69,7 @@ test('the same sequence twice in one entry counts once', t => {
   t.is(log.value('n'), '2');
 });
 
-test('transactions of one entry: each has an answer of its own, an aborted one touches no other', t => {
+test('an aborted transaction does not affect the other transactions in its entry', t => {
   const log = opened();
   log.do(putKey('text', 'x'));
   const aborted = { success: [putKey('trace', '1'), append('lost'), addTo('text', 1)] };
@@ -99,7 +99,7 @@ test('transactions of one entry: each has an answer of its own, an aborted one t
   );
 });
 
-test('all of a transaction happens or nothing of it, in every machine', t => {
+test('a transaction is atomic across all state machines', t => {
   const log = opened();
   log.do(putKey('text', 'x'), acquire('held', 'x'));
   const before = textOf(log.state);
@@ -114,12 +114,12 @@ test('all of a transaction happens or nothing of it, in every machine', t => {
   t.deepEqual(log.transact({ success }), { type: 'aborted', place: 4, reason: 'lockHeld' });
   t.is(log.state.token, token);
   t.is(log.state.states, states);
-  // Nothing but the answer itself, and how far the log is applied.
+  // Only the cached result and the applied index have changed.
   t.not(textOf(log.state), before);
   t.like(log.do(putKey('a', '1'), append('b')), [{ item: { version: 1 } }, { first: 1 }]);
 });
 
-test('a comparison that cannot be made aborts its transaction, and not the server', t => {
+test('a comparison over too many keys aborts the transaction without crashing the server', t => {
   const log = opened();
   for (let count = 0; count < 101; count += 1) {
     log.do(...Array.from({ length: 1000 }, (_, place) => putKey(`k${count}/${place}`, 'x')));
@@ -136,7 +136,7 @@ test('a comparison that cannot be made aborts its transaction, and not the serve
   t.is(log.journal.lastSeq, 0);
 });
 
-test('an answer is kept until the client has it, and then forgotten for good', t => {
+test('a retry of an acknowledged transaction returns sessionExpired', t => {
   const log = opened();
   const item = { sequence: 1, transaction: { success: [append('a')] } };
   log.entry([item]);
@@ -146,7 +146,7 @@ test('an answer is kept until the client has it, and then forgotten for good', t
   t.is(log.journal.lastSeq, 2);
 });
 
-test('an unknown session has no effect, whatever shares the entry', t => {
+test('transactions of an unknown session return sessionExpired and have no effect', t => {
   const log = opened();
   const outcomes = log.entry(
     [1, 2].map(sequence => ({ sequence, transaction: { success: [append('a')] } })),
@@ -157,7 +157,7 @@ test('an unknown session has no effect, whatever shares the entry', t => {
   t.is(log.journal.lastSeq, 0);
 });
 
-test('the longest unused session is forgotten when there are too many', t => {
+test('the least recently used session is evicted at the session limit', t => {
   const sessions = { ...stateLimits.sessions, sessionsMax: 2 };
   const log = opened(createReplicatedState({ ...stateLimits, sessions }));
   log.open();
@@ -171,7 +171,7 @@ test('the longest unused session is forgotten when there are too many', t => {
 
 const named = (key: string, fingerprint = 'f1') => ({ key, fingerprint });
 
-test('an idempotency key holds for every kind of write, over sessions and snapshots', t => {
+test('an idempotency key deduplicates every kind of write, across sessions and snapshots', t => {
   const log = opened();
   const other = log.session;
   log.open();
@@ -215,7 +215,7 @@ test('an idempotency key holds for every kind of write, over sessions and snapsh
   t.is(log.state.token, token);
 });
 
-test('the same idempotency key twice in one entry, of two callers, counts once', t => {
+test('an idempotency key repeated within one entry is applied once', t => {
   const log = opened();
   const item = { named: named('order'), transaction: { success: [addTo('n', 1)] } };
   const [first, second] = log.entry([
@@ -227,7 +227,7 @@ test('the same idempotency key twice in one entry, of two callers, counts once',
   t.is(log.value('n'), '1');
 });
 
-test('what could not be done is not remembered under its key: tried again, it may be done', t => {
+test('an aborted transaction can be retried with the same idempotency key', t => {
   const log = opened();
   log.do(putKey('n', 'x'));
   const count = () => log.transact({ success: [addTo('n', 1)] }, named('order'));
@@ -238,7 +238,7 @@ test('what could not be done is not remembered under its key: tried again, it ma
   t.is(log.value('n'), '2');
 });
 
-test('an idempotency key holds for a day of log time', t => {
+test('an idempotency key expires after a day of log time', t => {
   const log = opened();
   const order = (fingerprint?: string) =>
     log.transact({ success: [append('a')] }, named('order', fingerprint));
@@ -251,7 +251,7 @@ test('an idempotency key holds for a day of log time', t => {
   t.like(order(), { isReplay: false, index: log.state.appliedIndex });
 });
 
-test('a leader whose clock is a day ahead makes no idempotency key a day older', t => {
+test('a new leader whose clock is a day ahead does not expire idempotency keys', t => {
   const log = opened();
   log.transact({ success: [append('a')] }, named('order'));
   log.term = 2;
@@ -259,7 +259,7 @@ test('a leader whose clock is a day ahead makes no idempotency key a day older',
   t.like(log.transact({ success: [append('a')] }, named('order')), { isReplay: true, index: 2 });
 });
 
-/** A log whose idempotency keys have room for `room` puts; one is promised a minute. */
+/** Creates a log with space for `capacity` idempotency keys and a minimum retention of a minute. */
 function namedPuts(room: number) {
   const maxBytes = room * (bytesPerUse + answerBytes);
   const idempotency = { promisedMs: minute, lifetimeMs: 24 * hour, maxBytes };
@@ -272,7 +272,7 @@ function namedPuts(room: number) {
   return { log, putNamed, roomOf: (keys: number) => keys * (bytesPerUse + answerBytes) };
 }
 
-test('no idempotency key goes before its promised time: new ones are turned away', t => {
+test('a full idempotency table rejects new keys until the minimum retention has passed', t => {
   const { log, putNamed } = namedPuts(3);
   for (const [place, name] of ['a', 'b', 'c'].entries()) {
     t.like(putNamed(name, 1000 * place), { isReplay: false, windowMs: 24 * hour });
@@ -280,14 +280,14 @@ test('no idempotency key goes before its promised time: new ones are turned away
   t.deepEqual(putNamed('d', 10_000), { type: 'idempotencyFull' });
   t.is(log.journal.lastSeq, 3);
   t.like(putNamed('a', 11_000), { isReplay: true, index: 2 });
-  // The first one is old enough now, and tells how far back the others reach.
+  // The first key can now be evicted, which shortens the reported window.
   t.like(putNamed('d', minute), { isReplay: false, windowMs: minute });
   t.deepEqual(putNamed('e', minute), { type: 'idempotencyFull' });
   t.like(putNamed('b', minute + 500), { isReplay: true, windowMs: minute + 500 });
   t.like(putNamed('e', minute + 1000), { isReplay: false, windowMs: minute });
 });
 
-test('the room for idempotency keys is what the log says, and shrinks without a broken promise', t => {
+test('a tick resizes the idempotency table without evicting keys before their minimum retention', t => {
   const { log, putNamed, roomOf } = namedPuts(2);
   putNamed('a', 0);
   putNamed('b', 0);
@@ -301,7 +301,7 @@ test('the room for idempotency keys is what the log says, and shrinks without a 
   t.is(log.state.idempotency.uses.size, 1);
 });
 
-test('values in answers have a room of their own, also those that idempotency keys bring back', t => {
+test('the size limit on cached results also covers replays from idempotency keys', t => {
   const sessions = { ...stateLimits.sessions, valuesMaxBytes: 5000 };
   const log = opened(createReplicatedState({ ...stateLimits, sessions }));
   log.do(putKey('a', 'x'.repeat(1000)));
@@ -314,15 +314,15 @@ test('values in answers have a room of their own, also those that idempotency ke
   t.true((log.state.sessions.byId.get(1)?.answers.size ?? 0) <= 5);
 });
 
-test('an entry that cannot be understood stops the server with a sentence, and is not behind it', t => {
+test('an unreadable entry throws UnreadableEntry and leaves the state unchanged', t => {
   const log = opened();
   const before = textOf(log.state);
   const unknownOperation = Buffer.from([4, 1, 1, 1, 1, 0, 0, 1, 0xff, 0x7f, 0, 0]);
   const unreadable = {
-    'a transaction of an operation that nobody here knows': unknownOperation,
+    'a transaction with an unknown operation': unknownOperation,
     nothing: new Uint8Array(0),
     'a command of an unknown kind': Buffer.of(9, 1),
-    'a higher level': encodeCommand({ type: 'raiseLevel', level: knownLevel + 1 }),
+    'an unsupported feature level': encodeCommand({ type: 'raiseLevel', level: knownLevel + 1 }),
     'one byte too many': Buffer.concat([
       encodeCommand({ type: 'openSession', nonce: 'x' }),
       Buffer.of(0),
@@ -337,7 +337,7 @@ test('an entry that cannot be understood stops the server with a sentence, and i
   t.is(textOf(log.state), before);
 });
 
-test('the level of the commands rises, and never falls', t => {
+test('the feature level never decreases', t => {
   const log = opened();
   const levelAfter = (level: number): number => {
     log.run({ type: 'raiseLevel', level });
@@ -349,7 +349,7 @@ test('the level of the commands rises, and never falls', t => {
   t.is(log.state.level, knownLevel);
 });
 
-test('a tick carries what the leader itself wants done; what cannot be done is left', t => {
+test('a tick applies the operations of the leader atomically', t => {
   const log = opened();
   log.tick([{ op: 'leases.grant', ttlMs: 5 }, putKey('a', '1')]);
   t.is(log.value('a'), '1');
@@ -366,7 +366,7 @@ test('a tick carries what the leader itself wants done; what cannot be done is l
   t.is(nextDueMs(log.state), undefined);
 });
 
-test('no operation ends more than a thousand leases', t => {
+test('an expire operation is limited to 1000 leases', t => {
   const log = opened();
   const expire = (count: number) => {
     const leases = Array.from({ length: count }, (_, lease) => ({ lease, renewals: 0 }));
@@ -376,7 +376,7 @@ test('no operation ends more than a thousand leases', t => {
   t.throws(() => expire(1001), { instanceOf: RangeError });
 });
 
-test('tokens grow over everything that is granted, also twice in one entry', t => {
+test('fencing tokens increase across all grants, also within one entry', t => {
   const log = opened();
   const tokenOf = (name: string, place: number): number => {
     const answers = log.do(acquire(name, 'x'), { op: 'leases.grant', ttlMs: 9 });
@@ -401,7 +401,7 @@ test('tokens grow over everything that is granted, also twice in one entry', t =
   t.is(log.state.token, granted.token);
 });
 
-test('a no-op is applied, and nothing passes', t => {
+test('a no-op entry advances the applied index but not log time', t => {
   const log = opened();
   const { clock } = log.state;
   const entry = {
@@ -416,7 +416,7 @@ test('a no-op is applied, and nothing passes', t => {
   t.is(log.state.clock, clock);
 });
 
-test('what is remembered is bounded', t => {
+test('cached results and idempotency records stay within their limits', t => {
   const log = opened(
     createReplicatedState({
       ...stateLimits,

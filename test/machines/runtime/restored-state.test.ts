@@ -17,12 +17,12 @@ const all = {
 const tokenOf = (answers: readonly Answer[], place: number): number =>
   Number((answers[place] as { readonly token?: number }).token);
 
-test('a restored state gives out nothing that the old one has given out or may yet give out', t => {
+test('a restored cluster never reuses session IDs, revisions or tokens of the original', t => {
   const old = new LogOn();
   old.open();
   const [, held] = [null, old.do(putKey('a', '1'), acquire('held', 'x'), acquire('left', 'y'))];
   const backup = recordsOf(old.state);
-  // The old cluster goes on, and the watcher and the holders of tokens live with what it says.
+  // The original cluster keeps issuing revisions after the backup.
   t.like(old.do(putKey('a', '2')), [{ revision: 2 }]);
 
   const floor = floorBeyond(2);
@@ -36,7 +36,7 @@ test('a restored state gives out nothing that the old one has given out or may y
 
   const answers = log.do(putKey('a', '4'), acquire('left', 'y'), acquire('new', 'z'));
   t.like(answers, [{ revision: floor + 1, item: { version: 2, createRevision: 1 } }]);
-  // What was held is still held under its token, to be given up with it; who comes next has more.
+  // Existing locks keep their tokens, so they can be released. New locks get greater tokens.
   t.is(tokenOf(answers, 1), tokenOf(held, 2));
   t.true(tokenOf(answers, 2) > floor);
   t.like(log.transact({ success: [acquire('held', 'z')] }), { reason: 'lockHeld' });
@@ -53,7 +53,7 @@ test('a restored state gives out nothing that the old one has given out or may y
   t.is(told.changes.filter(({ key }) => (key as string) === 'a').length, 1);
 });
 
-test('a raised state goes through a snapshot as it is', t => {
+test('a state restored from a backup round-trips through a snapshot', t => {
   const log = new LogOn();
   log.open();
   log.do(putKey('a', '1'), acquire('l', 'x'));
@@ -67,7 +67,7 @@ test('a raised state goes through a snapshot as it is', t => {
   t.like(again, { type: 'remembered', isReplay: true, index: 3 });
 });
 
-test('a floor is one to two steps beyond the backup, also after many restores', t => {
+test('the base index stays 1e12 to 2e12 above the backup index over 4000 restores', t => {
   let index = 0;
   for (let restores = 0; restores < 4000; restores += 1) {
     const floor = floorBeyond(index);

@@ -23,7 +23,6 @@ import { knownLevel } from '../../../src/machines/runtime/transaction.ts';
 import { addTo, putKey } from '../../fixtures/commands.ts';
 import { acquire, append, LogOn, recordsOf, restored, textOf } from './log-on.ts';
 
-/* A state that went through a capture goes on exactly as the one it was taken of. */
 
 const limits = {
   ...stateLimits,
@@ -93,7 +92,7 @@ const step: fc.Arbitrary<Step> = fc.record({
   isNewTerm: fc.boolean(),
 });
 
-/** Applies the steps from a place on, and returns the outcomes as text. */
+/** Applies the steps in `[from, to)` and returns their outcomes as strings. */
 function run(state: ReplicatedState, steps: readonly Step[], from: number, to: number): string[] {
   let wallMs = 1000;
   let term = 1;
@@ -113,7 +112,7 @@ function run(state: ReplicatedState, steps: readonly Step[], from: number, to: n
   return results;
 }
 
-test('a state restored from a capture holds the same, and goes on the same', t => {
+test('a state restored from a snapshot equals the original and applies later entries identically', t => {
   const steps = fc.array(step, { minLength: 5, maxLength: 60, size: 'max' });
   const property = fc.property(steps, fc.nat(), (plan, cut) => {
     const place = cut % plan.length;
@@ -121,7 +120,7 @@ test('a state restored from a capture holds the same, and goes on the same', t =
     run(original, plan, 0, place);
     const capture = captureState(original);
     const before = textOf(original);
-    // The original moves on before the capture is read.
+    // Change the original before reading the capture, to check that the capture is isolated.
     const expected = run(original, plan, place, plan.length);
     const copy = restored(capture, original);
     t.is(textOf(copy), before);
@@ -139,7 +138,7 @@ const filled = (): LogOn => {
   return log;
 };
 
-test('a record that is cut short, or has a byte too many, is refused', t => {
+test('StateBuilder rejects a truncated record or one with a trailing byte', t => {
   for (const record of recordsOf(filled().state)) {
     for (let length = 0; length < record.length; length += 1) {
       t.throws(() => new StateBuilder().add(record.subarray(0, length)), {
@@ -152,7 +151,7 @@ test('a record that is cut short, or has a byte too many, is refused', t => {
   }
 });
 
-test('a record of a machine or a part that nobody here knows is of a newer version', t => {
+test('StateBuilder throws UnknownKind for an unknown machine or section', t => {
   const unknown = [
     Buffer.from([99, 4, ...Buffer.from('keys'), 0]),
     Buffer.from([2, 7, ...Buffer.from('nothing'), 0]),
@@ -162,7 +161,7 @@ test('a record of a machine or a part that nobody here knows is of a newer versi
   }
 });
 
-test('records without their head, or with two, are no state', t => {
+test('StateBuilder requires exactly one header record', t => {
   const [head, ...rest] = recordsOf(filled().state);
   t.truthy(head);
   const building = (records: readonly (Uint8Array | undefined)[]) => () => {
@@ -170,12 +169,12 @@ test('records without their head, or with two, are no state', t => {
     for (const record of records) if (record !== undefined) builder.add(record);
     return builder.finish();
   };
-  t.throws(building(rest), { instanceOf: MalformedBytes, message: 'no state in its records' });
+  t.throws(building(rest), { instanceOf: MalformedBytes, message: 'the snapshot must contain exactly one state header' });
   t.throws(building([head, head, ...rest]), { instanceOf: MalformedBytes });
   t.notThrows(building([...rest, head]));
 });
 
-test('a page of idempotency keys that is not as long as it says is refused', t => {
+test('StateBuilder rejects an idempotency page with an inconsistent length', t => {
   const record = recordsOf(filled().state).find(
     bytes => bytes[0] === 0 && Buffer.from(bytes.subarray(2, 6)).toString() === 'uses',
   );
@@ -197,13 +196,13 @@ test('a page of idempotency keys that is not as long as it says is refused', t =
   t.true(refused >= 5);
 });
 
-test('how many keys a record holds can be told without reading it', t => {
+test('keys can be counted from snapshot record headers', t => {
   const count = recordsOf(filled().state).reduce((sum, record) => sum + keysIn(record), 0);
   // The lock and the counter are keys too.
   t.is(count, 4);
 });
 
-test('a large state goes in records that are not large', t => {
+test('a large state is split into snapshot records of bounded size', t => {
   const log = new LogOn();
   log.open();
   for (let count = 0; count < 20; count += 1) {
@@ -218,16 +217,16 @@ test('a large state goes in records that are not large', t => {
   t.is(log.value('19/499'), 'x'.repeat(100));
 });
 
-test('members that do not know a machine yet can read a state of their level', t => {
+test('a snapshot omits machines above the feature level of the cluster', t => {
   const codesAt = (level: number): ReadonlySet<number> =>
     new Set(recordsOf({ ...createReplicatedState(), level }).map(([code = 0]) => code));
-  // Those that have something to write although nobody has used them yet.
+  // Consider only machines that write records even when they are unused.
   const newer = machines.filter(({ code, since }) => since > 1 && codesAt(knownLevel).has(code));
   t.true(newer.length > 0);
   for (const { name, code, since } of newer) t.false(codesAt(since - 1).has(code), name);
 });
 
-test('the level of a state is known from its first record on', t => {
+test('StateBuilder reports the feature level after the first record', t => {
   const state = createReplicatedState();
   state.level = 7;
   const [first = new Uint8Array()] = recordsOf(state);

@@ -11,7 +11,7 @@ const strange = [
   encodeCommand({ type: 'raiseLevel', level: knownLevel + 1 }),
 ];
 
-/** An entry of a newer version stops the server: whoever skipped it would part from the others. */
+/** Checks that an entry from a newer version throws. Skipping it would make the replica diverge. */
 export function checkUnreadable(): string | undefined {
   for (const payload of strange) {
     const state = createReplicatedState();
@@ -20,7 +20,7 @@ export function checkUnreadable(): string | undefined {
     } catch (error) {
       if (error instanceof UnreadableEntry && state.appliedIndex === 0) continue;
     }
-    return `the entry ${payload.toString('hex')}, which nobody understands, is passed by`;
+    return `the unreadable entry ${payload.toString('hex')} was skipped`;
   }
   return undefined;
 }

@@ -2,27 +2,26 @@ import test from 'ava';
 import { peoplesCalendar } from '../../../src/common/platform/calendar.ts';
 import { slotAfter, slotsBetween } from '../../../src/machines/schedules/occurrences.ts';
 
-/* When schedules are due, by the clocks of people. */
 
 const cron = (pattern: string, timezone = 'UTC') => ({ type: 'cron', pattern, timezone }) as const;
 const at = (text: string): number => Date.parse(text);
 const dates = (times: readonly number[]): string[] =>
   times.map(ms => new Date(ms).toISOString().slice(0, 19));
 
-test('clocks that are set forward or back leave no day out, and double none', t => {
+test('a daily schedule fires exactly once per day across DST changes', t => {
   const early = cron('30 2 * * *', 'Europe/Rome');
   const between = (from: string, to: string): string[] => {
     const span = { throughMs: at(from), nowMs: at(to) };
     return dates(slotsBetween(early, span, 10, peoplesCalendar));
   };
-  // On the 29th of March three follows two, and on the 25th of October half past two comes twice.
+  // On 29 March the clock skips from 02:00 to 03:00. On 25 October, 02:30 occurs twice.
   const march = between('2026-03-28T00:00:00Z', '2026-03-31T00:00:00Z');
   t.deepEqual(march, ['2026-03-28T01:30:00', '2026-03-29T01:00:00', '2026-03-30T00:30:00']);
   const october = between('2026-10-24T00:00:00Z', '2026-10-27T00:00:00Z');
   t.is(october.length, 3);
 });
 
-test('after a year without a leader the newest slots are found, and not all the others', t => {
+test('the latest occurrences after a year of downtime are found without enumerating the rest', t => {
   const span = { throughMs: at('2025-01-01T00:00:00Z'), nowMs: at('2026-01-01T00:00:00Z') };
   let looks = 0;
   const calendar = {
@@ -41,7 +40,7 @@ test('after a year without a leader the newest slots are found, and not all the 
   t.true(last <= span.nowMs && last > span.nowMs - 7000);
 });
 
-test('what nobody can read never comes', t => {
+test('an invalid cron pattern or time zone has no occurrences', t => {
   for (const pattern of [
     '',
     'daily',

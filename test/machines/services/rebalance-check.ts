@@ -7,37 +7,37 @@ import { type ServicesState, usualPolicy } from '../../../src/machines/services/
 import { LogBesideModel } from '../log-beside-model.ts';
 
 type Levels = readonly [n0: number, n1: number];
-/** What servers say every second, for so many seconds. */
+/** Load levels that the nodes report once per second for a duration. */
 type Phase = { readonly levels: Levels; readonly seconds: number };
 
 const phases = (...all: readonly (readonly [Levels, number])[]): readonly Phase[] =>
   all.map(([levels, seconds]) => ({ levels, seconds }));
 
-/** Loads over time, and how many services have moved by the end. All begin on n0. */
+/** Load profiles and the expected number of moves. All services start on n0. */
 export const unevenLoads = [
   {
-    what: 'a moment is not enough',
+    what: 'a brief spike moves no service',
     services: 4,
     moves: 0,
     loads: phases([[8, 1], 8], [[4, 3], 9]),
   },
-  { what: 'one moves, then it is quiet', services: 4, moves: 1, loads: phases([[8, 1], 60]) },
+  { what: 'only one service moves during the cooldown', services: 4, moves: 1, loads: phases([[8, 1], 60]) },
   {
-    ...{ what: 'the next one moves after a minute', services: 4, moves: 2 },
+    ...{ what: 'a second service moves after the cooldown', services: 4, moves: 2 },
     loads: phases([[8, 1], 90]),
   },
-  { what: 'the only load would change sides', services: 1, moves: 0, loads: phases([[8, 1], 60]) },
+  { what: 'a single service stays if moving it would only reverse the imbalance', services: 1, moves: 0, loads: phases([[8, 1], 60]) },
   {
-    ...{ what: 'nothing goes back so soon', services: 4, moves: 1 },
+    ...{ what: 'a move is not reversed within two minutes', services: 4, moves: 1 },
     loads: phases([[8, 1], 15], [[1, 8], 120]),
   },
   {
-    ...{ what: 'in the end one may go back', services: 4, moves: 3 },
+    ...{ what: 'a move can be reversed after ten cooldown periods', services: 4, moves: 3 },
     loads: phases([[8, 1], 90], [[1, 6], 620]),
   },
 ] as const;
 
-/** Undefined when as many move as shall; the model has to agree at every step. */
+/** Checks the number of moves, and agreement with the model at every step. Returns any failure. */
 export function wrongOfLoads({ services, moves, loads }: (typeof unevenLoads)[number]) {
   const beside = new LogBesideModel();
   beside.apply(encodeCommand({ type: 'openSession', nonce: '' }));
@@ -67,7 +67,7 @@ export function wrongOfLoads({ services, moves, loads }: (typeof unevenLoads)[nu
   }
   const made = Array.from(state().decisions.entries(), ([, { why }]) => why);
   const moved = made.filter(why => why.includes('has load')).length;
-  return wrong ?? (moved === moves ? undefined : `${moved} have moved: ${made.join('; ')}`);
+  return wrong ?? (moved === moves ? undefined : `expected ${moves} moves, got ${moved}: ${made.join('; ')}`);
 }
 
 const heard = (sequence: number, levels: Levels): Operation => ({
@@ -94,7 +94,7 @@ const deploymentOf = (replicas: number): Operation => ({
   })),
 });
 
-/** What its agent tells: it is well, or has ended as it should. */
+/** Builds an agent's report: a clean exit for a stopping instance, otherwise healthy. */
 const isNow = ({ id: instance, epoch, state }: Instance): Operation => ({
   ...{ op: 'services.report', instance, epoch, addresses: [], message: utf8BytesOf('') },
   ...{ is: state === 'stopping' ? 'ended' : 'healthy', isSuccess: true },

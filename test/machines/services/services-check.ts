@@ -9,7 +9,7 @@ import { LogBesideModel, wrongAnswer } from '../log-beside-model.ts';
 const entriesMax = 120;
 const ttlMs = 1000;
 
-/** Plays many logs; tells the first thing that is wrong. */
+/** Checks `count` random logs against the reference model and returns the first mismatch. */
 export function checkServices(count: number): string | undefined {
   for (let seed = 1; seed <= count; seed += 1) {
     const wrong = wrongOfServices(seed);
@@ -18,7 +18,7 @@ export function checkServices(count: number): string | undefined {
   return undefined;
 }
 
-/** Plays one log; tells what is wrong with what the machine makes of it. */
+/** Checks one random log against the reference model. */
 function wrongOfServices(seed: number): string | undefined {
   const random = new Random(seed);
   const beside = new LogBesideModel();
@@ -30,7 +30,7 @@ function wrongOfServices(seed: number): string | undefined {
     const known = { ...beside.known, holder: '', value: `${turn}`, ttlMs };
     const operation = (): Operation => servicesModel.operation(random, known);
     const success = Array.from({ length: 1 + random.below(2) }, operation);
-    // Whoever guards a lock that nobody holds is aborted, after all the rest was done.
+    // A guard on an unheld lock aborts the transaction after the other operations have run.
     if (random.chance(0.1)) success.push({ op: 'keys.guard', lock: 'nobody’s', token: 1 });
     const wrong =
       beside.run([{ compare: [], success, failure: [] }], 10 * turn) ??

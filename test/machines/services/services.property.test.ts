@@ -1,6 +1,6 @@
 import test from 'ava';
 import { checkServices } from './services-check.ts';
 
-test('services run where the model says, also through snapshots and transactions in vain', t => {
+test('service placement matches the reference model across snapshots and aborted transactions', t => {
   t.is(checkServices(150), undefined);
 });

@@ -5,7 +5,7 @@ import type { Case } from '../../fixtures/cases.ts';
 import { ServicesOnLog } from '../../fixtures/services-on-log.ts';
 
 const other = { content: utf8BytesOf('{"is": "other"}') };
-/** Servers have 1000 MiB: two of these have no room on one. */
+/** Each node has 1000 MiB, so only one of these fits on it. */
 const large = { needs: { cpuMille: 0, memoryMib: 600 } };
 
 const stateOf = (log: ServicesOnLog, { id }: Pick<Instance, 'id'>): string | undefined =>
@@ -13,34 +13,34 @@ const stateOf = (log: ServicesOnLog, { id }: Pick<Instance, 'id'>): string | und
 const countOf = (log: ServicesOnLog, wanted: Instance['state']): number =>
   log.instances.filter(({ state }) => state === wanted).length;
 
-/** One service that is well; and is the only one. */
+/** Deploys a single healthy instance. */
 function serving(servers: readonly string[], given = {}) {
   const log = new ServicesOnLog();
   log.hear(servers);
   log.deploy(1, 'shop', given);
   log.report('healthy');
   const [one] = log.instances;
-  assert(one !== undefined, 'it is there');
+  assert(one !== undefined, 'the deployment must have an instance');
   return { log, one };
 }
 
-/** What happens when somebody changes his mind, or when there is little room. */
+/** Rolling updates with rollbacks, failures or limited capacity. */
 export const updateCases: readonly Case[] = [
   {
-    title: 'a rollback ends the version that is just being started, and nothing that serves',
+    title: 'a rollback stops the starting instance and keeps the serving one',
     play: () => {
       const { log, one } = serving(['n0', 'n1']);
       log.deploy(1, 'shop', other);
       assert.equal(countOf(log, 'starting'), 1);
       log.rollBack();
       assert.equal(countOf(log, 'stopping'), 1);
-      // The word of the other one was on its way.
+      // The new instance's health report was already in flight.
       log.report('healthy');
       assert.equal(stateOf(log, one), 'healthy');
     },
   },
   {
-    title: 'an instance says why it is not replaced, as long as it is to be',
+    title: 'an instance shows why its replacement is blocked until the update or drain is cancelled',
     play: () => {
       const { log } = serving(['n0'], large);
       const told = (): string => textOf(log.instances[0]?.message ?? utf8BytesOf(''));
@@ -55,7 +55,7 @@ export const updateCases: readonly Case[] = [
     },
   },
   {
-    title: 'the successor of a service that is unwell does not wait, whatever has failed before',
+    title: 'an unhealthy instance is replaced without backoff despite earlier failures',
     play: () => {
       for (const replace of [
         (log: ServicesOnLog) => log.deploy(1, 'shop', other),
@@ -73,7 +73,7 @@ export const updateCases: readonly Case[] = [
     },
   },
   {
-    title: 'a replica without room keeps no other one from its update',
+    title: 'a pending replica does not block the update of the other replicas',
     play: () => {
       const log = new ServicesOnLog();
       log.hear(['n0', 'n1', 'n2']);
@@ -95,7 +95,7 @@ export const updateCases: readonly Case[] = [
     },
   },
   {
-    title: 'the memory of an instance is free when it has ended, and not before',
+    title: 'the memory reserved by an instance is released only when it exits',
     play: () => {
       const { log } = serving(['n0'], large);
       log.remove();

@@ -1,14 +1,14 @@
 import type { Instance } from '../../../src/machines/services/instance.ts';
 import { ServicesOnLog } from '../../fixtures/services-on-log.ts';
 
-/* What becomes of services that must not run twice: they may have a volume. */
+/* Checks the placement of stop-first services, which may have a volume on their node. */
 
 const places = (instances: readonly Instance[]): string =>
   instances.map(({ node = 'nowhere' }) => node).join();
 
 const servers = ['n0', 'n1', 'n2'];
 
-/** Two of them, well, on two of three servers. */
+/** Deploys two healthy stop-first replicas on a cluster of three nodes. */
 function databases(): ServicesOnLog {
   const log = new ServicesOnLog();
   log.hear(servers);
@@ -17,7 +17,7 @@ function databases(): ServicesOnLog {
   return log;
 }
 
-/** Undefined when a restart leaves all where their volumes are. */
+/** Checks that a restart keeps each instance on its node. */
 export function wrongOfRestart(): string | undefined {
   const log = databases();
   const before = places(log.instances);
@@ -29,10 +29,10 @@ export function wrongOfRestart(): string | undefined {
     }
   }
   const after = places(log.instances);
-  return after === before ? undefined : `they ran on ${before}, and now on ${after}`;
+  return after === before ? undefined : `the instances moved from ${before} to ${after}`;
 }
 
-/** Undefined when servers that were not heard for a moment go on with what they have given up. */
+/** Checks that instances fenced during a brief outage restart on the same nodes. */
 export function wrongOfSilence(): string | undefined {
   const log = databases();
   const before = places(log.instances);
@@ -40,26 +40,26 @@ export function wrongOfSilence(): string | undefined {
   log.wallMs += 2500;
   log.hear(servers);
   const after = places(log.instances.filter(({ state }) => state === 'starting'));
-  return after === before ? undefined : `they ran on ${before}, and now on ${after}`;
+  return after === before ? undefined : `the instances moved from ${before} to ${after}`;
 }
 
-/** Undefined when nobody waits for a server that has said that it goes. */
+/** Checks that an instance is rescheduled immediately when its agent leaves. */
 export function wrongOfLeave(): string | undefined {
   const log = databases();
   const [{ id, node = '' } = { id: '' }] = log.instances;
   log.leave(node);
   const now = log.instances.find(one => one.id === id);
   const isElsewhere = now?.state === 'starting' && now.node !== node;
-  return isElsewhere ? undefined : `it is ${now?.state} on ${now?.node}, and ${node} is gone`;
+  return isElsewhere ? undefined : `after ${node} left, the instance is ${now?.state} on ${now?.node}`;
 }
 
-/** Undefined when a node that drains is left although another replica fails again and again. */
+/** Checks that a failing replica does not block draining another replica's node. */
 export function wrongOfDrain(): string | undefined {
   const log = databases();
   const [failing, other] = log.instances;
-  if (failing === undefined || other?.node === undefined) return 'there are no two';
+  if (failing === undefined || other?.node === undefined) return 'expected two placed instances';
   log.report('ended', 'it fails', 'shop', failing);
   log.drain(other.node);
   const { state } = log.instances.find(({ id }) => id === other.id) ?? {};
-  return state === 'stopping' ? undefined : `the other one is ${state}`;
+  return state === 'stopping' ? undefined : `the instance on the draining node is ${state}, expected stopping`;
 }
