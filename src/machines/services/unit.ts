@@ -16,7 +16,6 @@ export type Constraint = ValueOf<typeof constraintShape>;
 
 /** CPU (in thousandths of a core) and memory to reserve. 0 means no reservation. */
 export const needsShape = fields({ cpuMille: count(), memoryMib: count() });
-export type Needs = ValueOf<typeof needsShape>;
 
 /** A port that every server listens on and proxies to the service's instances. */
 export const publishedShape = fields({
