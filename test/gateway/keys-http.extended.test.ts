@@ -25,7 +25,7 @@ const refused: readonly (readonly [string, Case, number, string, RegExp])[] = [
     'unknownServer',
     /n9/,
   ],
-  ['a future revision', { path: '/v1/kv/a?revision=999999' }, 400, 'future', /not there yet/],
+  ['a future revision', { path: '/v1/kv/a?revision=999999' }, 400, 'future', /not exist yet/],
   ['an invalid limit', { path: '/v1/kv?limit=0' }, 400, 'badParameter', /limit/],
   ['an invalid cursor', { path: '/v1/kv?cursor=abc' }, 400, 'badParameter', /cursor/],
   ['prefix and range', { path: '/v1/kv?prefix=a&start=b' }, 400, 'badParameter', /prefix/],

@@ -87,7 +87,7 @@ test.serial(
     await until('the watch ends', () => reader.of('end').length > 0);
     const [end] = reader.of('end');
     t.is(end?.data['code'], 'forgotten');
-    t.regex(String(end?.data['detail']), new RegExp(`only what came after revision ${last}$`));
+    t.regex(String(end?.data['detail']), new RegExp(`after revision ${last} are available$`));
     t.is(end?.data['oldest_revision'], last);
     const again = watch(t, `prefix=old/&after=${end?.data['oldest_revision']}`);
     await ask('PUT', '/v1/kv/old/new', 'x');

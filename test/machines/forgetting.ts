@@ -64,7 +64,8 @@ function wrongRevision(stage: Stage, from: number): string | undefined {
     const page = queries.range.answer?.(stage.keys, { ...plain, ...all, revision }, blindView);
     const shown = page?.items.length ?? 0;
     const isRight = shown === revision % 2 && page?.count === shown;
-    if (!isRight) return `revision ${revision} returned ${shown} keys and a count of ${page?.count}`;
+    if (!isRight)
+      return `revision ${revision} returned ${shown} keys and a count of ${page?.count}`;
   }
   return undefined;
 }

@@ -38,7 +38,8 @@ function wrongOf(limit: 'setsMax' | 'bytesMax', max: number): string | undefined
     const size = limit === 'setsMax' ? sets.length : bytes;
     wasFull ||= size > 0.9 * max;
     if (size > max) return `history size ${size} exceeds ${limit} of ${max}`;
-    if (wasFull && size < 0.5 * max) return `history size ${size} is less than half of ${limit} (${max})`;
+    if (wasFull && size < 0.5 * max)
+      return `history size ${size} is less than half of ${limit} (${max})`;
   }
   return wasFull ? undefined : `${limit} is never reached`;
 }
@@ -58,9 +59,11 @@ function wrongOfAge(): string | undefined {
     }
     const oldest = oldestRevision(stage.keys);
     const wanted = madeAtMs.findLastIndex(madeMs => madeMs <= stage.nowMs - ageMs);
-    if (oldest > Math.max(0, wanted)) return `revision ${wanted} should be readable, but the oldest is ${oldest}`;
+    if (oldest > Math.max(0, wanted))
+      return `revision ${wanted} should be readable, but the oldest is ${oldest}`;
     const next = madeAtMs[oldest + 1] ?? stage.nowMs;
-    if (next <= stage.nowMs - 1.25 * ageMs) return `revision ${oldest} was retained beyond the age limit`;
+    if (next <= stage.nowMs - 1.25 * ageMs)
+      return `revision ${oldest} was retained beyond the age limit`;
     stage.do(put('v'));
     madeAtMs.push(stage.nowMs);
   }

@@ -169,7 +169,8 @@ export const legacyCases: readonly Case[] = [
     },
   },
   {
-    title: 'positions of unarchived journal entries in a legacy snapshot are recovered from the log',
+    title:
+      'positions of unarchived journal entries in a legacy snapshot are recovered from the log',
     play: () => {
       for (const log of oldLogs()) {
         const { places, lastSeq: newest } = journalIn(upgradedFrom(log, 0));

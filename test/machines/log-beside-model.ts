@@ -58,5 +58,7 @@ export function wrongAnswer(beside: LogBesideModel, { name, query }: Question): 
   });
   const right = answerOf(beside.known.draft, name, query);
   const [a, b] = [told, right].map(answer => canonical(withoutTimes(answer)));
-  return a === b ? undefined : `${name} ${JSON.stringify(query)}: ${a}\nbut the model returned: ${b}`;
+  return a === b
+    ? undefined
+    : `${name} ${JSON.stringify(query)}: ${a}\nbut the model returned: ${b}`;
 }

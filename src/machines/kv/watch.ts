@@ -60,7 +60,8 @@ function demandTold(state: KeysState, place: number): void {
   const oldest = oldestRevision(state);
   if (place >= oldest || place >= newestRevision(state)) return;
   const detail =
-    `the changes of revision ${place + 1} have been compacted; only changes after revision ` + `${oldest} are available`;
+    `the changes of revision ${place + 1} have been compacted; only changes after revision ` +
+    `${oldest} are available`;
   throw new QueryRefused('forgotten', detail, oldest);
 }
 

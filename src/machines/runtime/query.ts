@@ -72,7 +72,8 @@ export function answerQuery<Name extends QueryName>(
   view: QueryView,
 ): QueryAnswer<Name> {
   const { machine, answer } = ruleOf(name);
-  if (answer === undefined) throw new RangeError(`query ${name} must be served by the host, not by a state machine`);
+  if (answer === undefined)
+    throw new RangeError(`query ${name} must be served by the host, not by a state machine`);
   const state = states[machine.name] ?? {};
   return answer(state, query as Record<string, unknown>, view) as QueryAnswer<Name>;
 }

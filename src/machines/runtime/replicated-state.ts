@@ -160,7 +160,8 @@ function commandOf({ index, payload }: AppliedEntry, limits: StateLimits): Comma
   } catch (error) {
     if (!(error instanceof MalformedBytes)) throw error;
     throw new UnreadableEntry(
-      `cannot apply log entry ${index}: this version supports features up to level ` + `${limits.knownLevel} (${error.message}); start a newer version here`,
+      `cannot apply log entry ${index}: this version supports features up to level ` +
+        `${limits.knownLevel} (${error.message}); start a newer version here`,
     );
   }
 }
@@ -169,7 +170,8 @@ function commandOf({ index, payload }: AppliedEntry, limits: StateLimits): Comma
 function applyToOld(state: ReplicatedState, entry: AppliedEntry): readonly AppliedItem[] {
   if (state.old === undefined && !isUntouched(state)) {
     throw new UnreadableEntry(
-      `log entry ${entry.index} was written by a version before 0.2 but follows entries of ` + 'a newer version: a member is still running the old version',
+      `log entry ${entry.index} was written by a version before 0.2 but follows entries of ` +
+        'a newer version: a member is still running the old version',
     );
   }
   state.old ??= createOldState();

@@ -49,7 +49,8 @@ const headPart = kept({
   capture: (value: Head) => [value],
   restore: rows => {
     const [only] = rows;
-    if (only === undefined || rows.length > 1) throw new MalformedBytes('the snapshot must contain exactly one state header');
+    if (only === undefined || rows.length > 1)
+      throw new MalformedBytes('the snapshot must contain exactly one state header');
     return only;
   },
 });

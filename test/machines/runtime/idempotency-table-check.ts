@@ -12,16 +12,19 @@ type Use = {
 /** Lists the differences between a table and its expected records. */
 function differences(table: UseTable, expected: ReadonlyMap<string, Use>): string[] {
   const wrong: string[] = [];
-  if (table.size !== expected.size) wrong.push(`found ${table.size} keys, expected ${expected.size}`);
+  if (table.size !== expected.size)
+    wrong.push(`found ${table.size} keys, expected ${expected.size}`);
   const [oldest] = expected.values();
-  if (table.oldestAtMs !== oldest?.atMs) wrong.push(`unexpected time of the oldest record: ${table.oldestAtMs}`);
+  if (table.oldestAtMs !== oldest?.atMs)
+    wrong.push(`unexpected time of the oldest record: ${table.oldestAtMs}`);
   for (const [key, { fingerprint, ...use }] of expected) {
     const { answer, ...found } = table.find(key, fingerprint) ?? {};
     const text = JSON.stringify({ ...found, answer: Buffer.from(answer ?? []).toString() });
     const { answer: said, ...place } = use;
     const right = JSON.stringify({ ...place, isSame: true, answer: said });
     if (text !== right) wrong.push(`${key}: got ${text}, expected ${right}`);
-    if (table.find(key, `${fingerprint}!`)?.isSame !== false) wrong.push(`${key}: a different fingerprint matched`);
+    if (table.find(key, `${fingerprint}!`)?.isSame !== false)
+      wrong.push(`${key}: a different fingerprint matched`);
   }
   return wrong;
 }

@@ -330,7 +330,7 @@ test('an unreadable entry throws UnreadableEntry and leaves the state unchanged'
   };
   for (const [what, payload] of Object.entries(unreadable)) {
     const error = t.throws(() => log.apply(payload), { instanceOf: UnreadableEntry }, what);
-    t.regex(error?.message ?? '', /^entry 2 of the log cannot be understood by this version/);
+    t.regex(error?.message ?? '', /^cannot apply log entry 2: this version supports/);
     t.regex(error?.message ?? '', /; start a newer version here$/);
   }
   t.is(log.state.appliedIndex, 1);

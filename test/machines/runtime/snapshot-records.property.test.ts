@@ -23,7 +23,6 @@ import { knownLevel } from '../../../src/machines/runtime/transaction.ts';
 import { addTo, putKey } from '../../fixtures/commands.ts';
 import { acquire, append, LogOn, recordsOf, restored, textOf } from './log-on.ts';
 
-
 const limits = {
   ...stateLimits,
   sessions: { sessionsMax: 3, answersMax: 20, valuesMaxBytes: 60 },
@@ -169,7 +168,10 @@ test('StateBuilder requires exactly one header record', t => {
     for (const record of records) if (record !== undefined) builder.add(record);
     return builder.finish();
   };
-  t.throws(building(rest), { instanceOf: MalformedBytes, message: 'the snapshot must contain exactly one state header' });
+  t.throws(building(rest), {
+    instanceOf: MalformedBytes,
+    message: 'the snapshot must contain exactly one state header',
+  });
   t.throws(building([head, head, ...rest]), { instanceOf: MalformedBytes });
   t.notThrows(building([...rest, head]));
 });

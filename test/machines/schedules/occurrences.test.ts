@@ -2,7 +2,6 @@ import test from 'ava';
 import { peoplesCalendar } from '../../../src/common/platform/calendar.ts';
 import { slotAfter, slotsBetween } from '../../../src/machines/schedules/occurrences.ts';
 
-
 const cron = (pattern: string, timezone = 'UTC') => ({ type: 'cron', pattern, timezone }) as const;
 const at = (text: string): number => Date.parse(text);
 const dates = (times: readonly number[]): string[] =>

@@ -21,12 +21,22 @@ export const unevenLoads = [
     moves: 0,
     loads: phases([[8, 1], 8], [[4, 3], 9]),
   },
-  { what: 'only one service moves during the cooldown', services: 4, moves: 1, loads: phases([[8, 1], 60]) },
+  {
+    what: 'only one service moves during the cooldown',
+    services: 4,
+    moves: 1,
+    loads: phases([[8, 1], 60]),
+  },
   {
     ...{ what: 'a second service moves after the cooldown', services: 4, moves: 2 },
     loads: phases([[8, 1], 90]),
   },
-  { what: 'a single service stays if moving it would only reverse the imbalance', services: 1, moves: 0, loads: phases([[8, 1], 60]) },
+  {
+    what: 'a single service stays if moving it would only reverse the imbalance',
+    services: 1,
+    moves: 0,
+    loads: phases([[8, 1], 60]),
+  },
   {
     ...{ what: 'a move is not reversed within two minutes', services: 4, moves: 1 },
     loads: phases([[8, 1], 15], [[1, 8], 120]),
@@ -67,7 +77,10 @@ export function wrongOfLoads({ services, moves, loads }: (typeof unevenLoads)[nu
   }
   const made = Array.from(state().decisions.entries(), ([, { why }]) => why);
   const moved = made.filter(why => why.includes('has load')).length;
-  return wrong ?? (moved === moves ? undefined : `expected ${moves} moves, got ${moved}: ${made.join('; ')}`);
+  return (
+    wrong ??
+    (moved === moves ? undefined : `expected ${moves} moves, got ${moved}: ${made.join('; ')}`)
+  );
 }
 
 const heard = (sequence: number, levels: Levels): Operation => ({

@@ -40,7 +40,8 @@ export const updateCases: readonly Case[] = [
     },
   },
   {
-    title: 'an instance shows why its replacement is blocked until the update or drain is cancelled',
+    title:
+      'an instance shows why its replacement is blocked until the update or drain is cancelled',
     play: () => {
       const { log } = serving(['n0'], large);
       const told = (): string => textOf(log.instances[0]?.message ?? utf8BytesOf(''));

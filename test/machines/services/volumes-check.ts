@@ -50,7 +50,9 @@ export function wrongOfLeave(): string | undefined {
   log.leave(node);
   const now = log.instances.find(one => one.id === id);
   const isElsewhere = now?.state === 'starting' && now.node !== node;
-  return isElsewhere ? undefined : `after ${node} left, the instance is ${now?.state} on ${now?.node}`;
+  return isElsewhere
+    ? undefined
+    : `after ${node} left, the instance is ${now?.state} on ${now?.node}`;
 }
 
 /** Checks that a failing replica does not block draining another replica's node. */
@@ -61,5 +63,7 @@ export function wrongOfDrain(): string | undefined {
   log.report('ended', 'it fails', 'shop', failing);
   log.drain(other.node);
   const { state } = log.instances.find(({ id }) => id === other.id) ?? {};
-  return state === 'stopping' ? undefined : `the instance on the draining node is ${state}, expected stopping`;
+  return state === 'stopping'
+    ? undefined
+    : `the instance on the draining node is ${state}, expected stopping`;
 }

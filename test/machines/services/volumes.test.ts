@@ -1,8 +1,7 @@
 import test from 'ava';
 import { wrongOfDrain, wrongOfLeave, wrongOfRestart, wrongOfSilence } from './volumes-check.ts';
 
-test('services with volumes restart on the same nodes', t =>
-  t.is(wrongOfRestart(), undefined));
+test('services with volumes restart on the same nodes', t => t.is(wrongOfRestart(), undefined));
 
 test('services with volumes restart on the same nodes after a few seconds without a leader', t =>
   t.is(wrongOfSilence(), undefined));
