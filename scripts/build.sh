@@ -1,15 +1,16 @@
 #!/bin/sh
-# For a machine of its own: makes everything ready, and starts one server there with its agent.
-# scripts/build.sh NAME [FILE]: its name in the configuration, which is cluster-configuration.json
-# when it is not told. In a container where an engine answers that knows compose, else as a process.
-# RAFT_HTTP_PORT says where its door for people shall be (8081), RAFT_WITHOUT_SETUP=1 that all is
-# ready already. scripts/stop.sh ends it.
+# Builds the project and starts one server with its agent: scripts/build.sh NAME [FILE]
+# NAME is a server in the configuration FILE (default: cluster-configuration.json). It runs in a
+# container if Docker or Podman supports compose, otherwise as a process. Stop it with stop.sh.
+#
+#   RAFT_HTTP_PORT        HTTP port (default: 8081)
+#   RAFT_WITHOUT_SETUP=1  skip setup.sh
 set -eu
 . "$(dirname "$0")/common.sh"
-name=${1:?'which server? scripts/build.sh n0'}
+name=${1:?'missing server name; usage: scripts/build.sh NAME [FILE]'}
 file=${2:-$root/cluster-configuration.json}
 if [ ! -f "$file" ]; then
-  echo "build.sh: there is no $file: name the configuration, scripts/build.sh $name FILE" >&2
+  echo "build.sh: $file does not exist; pass a configuration: scripts/build.sh $name FILE" >&2
   exit 2
 fi
 folder=$(cd "$(dirname "$file")" && pwd)
@@ -25,4 +26,4 @@ else
     "$root/dist/main.js" server "$name" --config "$folder/$file" --http "${RAFT_HTTP_PORT:-8081}" > "$run/$name.out" 2>&1 &
   echo $! > "$run/$name.pid"
 fi
-echo "$name is started, with a door for people at http://127.0.0.1:${RAFT_HTTP_PORT:-8081}"
+echo "Started $name with its HTTP API at http://127.0.0.1:${RAFT_HTTP_PORT:-8081}"

@@ -1,6 +1,6 @@
 /*
- * The program in few files instead of hundreds, which Node.js reads in two thirds of the time. What
- * others import from the package stays as TypeScript has compiled it.
+ * Bundles the CLI into a few files, which cuts its load time by a third. The package's library
+ * entry points use the unbundled TypeScript output.
  */
 import { readdirSync, rmSync } from 'node:fs';
 import { build } from 'esbuild';
@@ -27,7 +27,7 @@ const { metafile } = await build({
   logLevel: 'warning',
 });
 
-// Names of parts tell what is in them: those of the last build are of no use any more.
-for (const name of readdirSync(folder).filter(one => /\.js(?:\.map)?$/.test(one))) {
+// Chunk names contain a content hash, so chunks from earlier builds must be deleted.
+for (const name of readdirSync(folder).filter(file => /\.js(?:\.map)?$/.test(file))) {
   if (metafile.outputs[`${folder}/${name}`] === undefined) rmSync(`${folder}/${name}`);
 }

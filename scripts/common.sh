@@ -1,10 +1,10 @@
-# What setup.sh, run.sh and stop.sh share. They are called from anywhere.
+# Definitions shared by the shell scripts, which can be run from any directory.
 root=$(cd "$(dirname "$0")/.." && pwd)
-# The configuration, the data, the logs and the process ids of the servers that run.sh starts.
+# Directory for the configuration, data, logs and PID files of the servers that run.sh starts.
 run=${RAFT_RUN_DIR:-$root/data/run}
 image=gossip-raft
 
-# The container engine that answers; empty when there is none, or none is wanted.
+# The first working container engine. Empty if there is none or RAFT_WITHOUT_CONTAINERS is set.
 engine=
 for name in docker podman; do
   if [ -z "${RAFT_WITHOUT_CONTAINERS:-}" ] && "$name" info > /dev/null 2>&1; then
@@ -13,12 +13,12 @@ for name in docker podman; do
   fi
 done
 
-# Ids of the containers of run.sh, also of those that have ended.
+# Prints the IDs of the server containers, including stopped ones.
 containers() {
   [ -z "$engine" ] || "$engine" ps --all --quiet --filter "label=$image"
 }
 
-# Process ids of run.sh that still belong to servers: ids are given anew.
+# Prints the recorded PIDs that still belong to servers. The system may have reused the others.
 processes() {
   for file in "$run"/*.pid; do
     [ -f "$file" ] || continue

@@ -1,4 +1,4 @@
-# One server of the cluster with its agent, on this machine. build.sh starts it, stop.sh ends it.
+# One server of the cluster with its agent, on this machine. build.sh starts it, stop.sh stops it.
 services:
   server:
     image: gossip-raft
@@ -10,10 +10,10 @@ services:
       - /cluster/${RAFT_CONFIG}
       - --http
       - ${RAFT_HTTP_PORT:-8081}
-    # The others and the clients reach it where the configuration says.
+    # Peers and clients must be able to reach the server at its configured address.
     network_mode: host
     restart: unless-stopped
-    # Its services are ended first.
+    # Leaves time for the agent to stop its services.
     stop_grace_period: 40s
     labels:
       gossip-raft: server

@@ -1,10 +1,13 @@
 #!/bin/sh
 # Starts N servers in the background: scripts/run.sh [N]
 # An existing cluster is resized to N and keeps its data. N defaults to its last size, or else 3.
-# In containers when an engine answers and setup.sh has made the image, else as processes. Each has
-# a door for people (HTTP, from 8081 on) and raft.db. RAFT_UNRELIABLE_RPC and
-# RAFT_FORCE_MORE_REELECTION are handed on; RAFT_HTTP_PORT, RAFT_PORT and RAFT_RUN_DIR say where else
-# the first doors and the data shall be, RAFT_WITHOUT_CONTAINERS=1 that processes are wanted.
+# The servers run in containers if setup.sh has built the image, otherwise as processes. Each one
+# serves HTTP and writes raft.db. RAFT_UNRELIABLE_RPC and RAFT_FORCE_MORE_REELECTION are passed on.
+#
+#   RAFT_HTTP_PORT             HTTP port of the first server (default: 8081)
+#   RAFT_PORT                  gRPC port of the first server (default: 50051)
+#   RAFT_RUN_DIR               directory for data and logs (default: data/run)
+#   RAFT_WITHOUT_CONTAINERS=1  always use processes
 set -eu
 . "$(dirname "$0")/common.sh"
 previous=$(grep -so '"port"' "$run/cluster-configuration.json" | grep -c .) || previous=3
@@ -16,7 +19,7 @@ case $count in
     ;;
 esac
 if [ -n "$(containers)$(processes)" ]; then
-  echo 'run.sh: servers are running already; end them with scripts/stop.sh' >&2
+  echo 'run.sh: servers are already running; stop them with scripts/stop.sh' >&2
   exit 1
 fi
 main="$root/dist/main.js"
@@ -25,13 +28,13 @@ main="$root/dist/main.js"
 http=${RAFT_HTTP_PORT:-8081}
 port=${RAFT_PORT:-50051}
 mkdir -p "$run"
-# An engine takes a relative path for the name of a volume.
+# A container engine would treat a relative path as a volume name.
 run=$(cd "$run" && pwd)
 nodes=
-place=0
-while [ "$place" -lt "$count" ]; do
-  nodes="$nodes${nodes:+, }\"n$place\": {\"host\": \"localhost\", \"port\": $((port + place))}"
-  place=$((place + 1))
+index=0
+while [ "$index" -lt "$count" ]; do
+  nodes="$nodes${nodes:+, }\"n$index\": {\"host\": \"localhost\", \"port\": $((port + index))}"
+  index=$((index + 1))
 done
 echo "{\"dataDirectory\": \".\", \"nodes\": {$nodes}}" > "$run/cluster-configuration.json"
 
@@ -60,21 +63,21 @@ const poll = () => fetch(process.argv[1]).then(({ ok }) => (ok ? process.exit(0)
 poll();'
 await() { # NAME PORT PATH
   node -e "$poll" "http://127.0.0.1:$2/$3" && return
-  echo "run.sh: $1 is not ready; its last words:" >&2
+  echo "run.sh: $1 is not ready; its last output:" >&2
   if [ "$kind" = processes ]; then tail -n 2 "$run/$1.out" >&2
   else "$engine" logs --tail 2 "$image-$1" >&2; fi
   exit 1
 }
 
-place=0
-while [ "$place" -lt "$count" ]; do
-  start "n$place" $((http + place))
-  place=$((place + 1))
+index=0
+while [ "$index" -lt "$count" ]; do
+  start "n$index" $((http + index))
+  index=$((index + 1))
 done
-place=0
-while [ "$place" -lt "$count" ]; do
-  await "n$place" $((http + place)) livez
-  place=$((place + 1))
+index=0
+while [ "$index" -lt "$count" ]; do
+  await "n$index" $((http + index)) livez
+  index=$((index + 1))
 done
 
 # The stored membership may differ from the file that was just written.
@@ -85,13 +88,13 @@ else
     "$image" reconcile-local --config /data/cluster-configuration.json)
 fi
 
-place=0
+index=0
 echo "$count servers run as $kind, with their data and logs in $run"
 [ "$members" = "$count" ] ||
   echo "The cluster has $members members: the others are not managed by this script."
-while [ "$place" -lt "$count" ]; do
-  await "n$place" $((http + place)) readyz
-  echo "n$place  http://127.0.0.1:$((http + place))"
-  place=$((place + 1))
+while [ "$index" -lt "$count" ]; do
+  await "n$index" $((http + index)) readyz
+  echo "n$index  http://127.0.0.1:$((http + index))"
+  index=$((index + 1))
 done
-echo 'End them with scripts/stop.sh'
+echo 'Stop them with scripts/stop.sh'

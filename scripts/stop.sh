@@ -1,5 +1,5 @@
 #!/bin/sh
-# Ends the servers of run.sh, and leaves their data.
+# Stops the servers started by run.sh or build.sh, and keeps their data.
 set -eu
 . "$(dirname "$0")/common.sh"
 ids=$(containers)
@@ -11,4 +11,4 @@ pids=$(processes)
 [ -z "$pids" ] || kill $pids
 while [ -n "$(processes)" ]; do sleep 0.1; done
 rm -f "$run"/*.pid
-[ -n "$ids$pids" ] && echo 'All servers have ended.' || echo 'No server was running.'
+[ -n "$ids$pids" ] && echo 'All servers have stopped.' || echo 'No server was running.'

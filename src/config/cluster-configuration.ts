@@ -4,44 +4,47 @@ import { serverName, serverNameRule } from '../common/server-name.ts';
 import { leaseMaxMs, mebibyte } from '../common/types.ts';
 import { expandAddress, hostSchema } from './address-schemas.ts';
 
-/** The shape of cluster-configuration.json. Everything but the nodes has a default. */
+/** Schema of cluster-configuration.json. Only `nodes` is required. */
 
 const port = z
   .number({ error: 'expected a port number' })
-  .int({ error: 'expected a whole number' })
+  .int({ error: 'expected an integer' })
   .min(1, { error: 'expected a port from 1 to 65535' })
   .max(65_535, { error: 'expected a port from 1 to 65535' });
 
 const positive = (unit: string) =>
   z
     .number({ error: `expected a number of ${unit}` })
-    .int({ error: `expected a whole number of ${unit}` })
+    .int({ error: `expected an integer number of ${unit}` })
     .positive({ error: `expected more than 0 ${unit}` });
 
 const nodeShape = z.strictObject(
   {
     host: hostSchema,
     port,
-    /** Where the server stands: a rack, a building, a region. For people. */
-    zone: z.string({ error: 'expected a text' }).optional(),
+    /** Optional location label, such as a rack or region. Informational only. */
+    zone: z.string({ error: 'expected a string' }).optional(),
   },
   { error: shapeError },
 );
 
-/** In milliseconds: between two heartbeats, until a silent leader is replaced, of a lease. */
+/** Raft timing parameters. */
 export type TimingValues = {
+  /** Heartbeat interval in milliseconds; 200 in the default profile. */
   readonly heartbeatMs: number;
+  /** Election timeout in milliseconds; 1000 in the default profile. */
   readonly electionMs: number;
+  /** Leader lease duration in milliseconds; 500 in the default profile. */
   readonly leaseMs: number;
 };
 
 export const timingProfiles = {
-  /** One machine or one rack. */
+  /** For servers on one machine or in one rack. */
   fast: { heartbeatMs: 50, electionMs: 400, leaseMs: 300 },
   default: { heartbeatMs: 200, electionMs: 1000, leaseMs: 500 },
-  /** Round trips of up to half a second. */
+  /** For round-trip times of up to 500 ms. */
   wan: { heartbeatMs: 500, electionMs: 5000, leaseMs: 5000 },
-  /** Slow enough to be watched. */
+  /** For demonstrations: slow enough to follow in the logs. */
   classroom: { heartbeatMs: 1000, electionMs: 5000, leaseMs: 5000 },
 } as const satisfies Record<string, TimingValues>;
 
@@ -75,13 +78,13 @@ const timingShape = z
     if (leaseMs < 2 * heartbeatMs) {
       refuse(
         'leaseMs',
-        `expected at least 2 heartbeats of ${heartbeatMs} ms, to be renewed in time`,
+        `expected at least 2 heartbeats of ${heartbeatMs} ms, so the lease is renewed in time`,
       );
     }
     if (leaseMs > leaseMaxMs) refuse('leaseMs', 'expected at most an hour');
     if (leaseMs > 2 * electionMs) {
-      const why = 'a new leader would wait for longer than its election took';
-      refuse('leaseMs', `expected at most twice the election time of ${electionMs} ms: ${why}`);
+      const why = 'waiting for the old lease to expire would dominate failover time';
+      refuse('leaseMs', `expected at most twice the election timeout of ${electionMs} ms: ${why}`);
     }
   });
 
@@ -109,34 +112,54 @@ export const memoryQuotaMinBytes = 16 * mebibyte;
 
 const limitsShape = z.strictObject(
   {
-    /** Largest body of a request, before and after decompression. */
+    /** Maximum request body size in bytes, before and after decompression. Defaults to 8 MiB. */
     bodyMaxBytes: positive('bytes')
       .max(16 * mebibyte, { error: 'expected at most 16 MiB' })
       .default(8 * mebibyte),
-    /** Writes that wait for their commit, at the leader and at a client server. */
+    /**
+     * Backpressure limit on the bytes of uncommitted writes, at the leader and at each gateway.
+     * Defaults to 64 MiB.
+     */
     uncommittedMaxBytes: positive('bytes').default(64 * mebibyte),
-    /** Newest part of the log that a server keeps in memory. */
+    /** Bytes of recent log entries that a server caches in memory. Defaults to 8 MiB. */
     tailMaxBytes: positive('bytes').default(8 * mebibyte),
     /**
-     * Through so many hands an entry passes from the leader on, where that is nearer. 1: all pull
-     * from the leader, as long as they reach it.
+     * Maximum number of replication hops from the leader when followers pull from a nearer peer.
+     * With 1, every follower that can reach the leader pulls from it. Defaults to 3.
      */
     pullDepthMax: positive('servers').default(3),
-    /** A server saves its state after so many bytes of log, or as many as it saved last. */
+    /**
+     * Bytes of log between snapshots. The size of the last snapshot applies instead if it is
+     * larger. Defaults to 64 MiB.
+     */
     snapshotIntervalBytes: positive('bytes').default(64 * mebibyte),
-    /** Below this much free room writes are refused; at most a twentieth of the disk. */
+    /**
+     * Free disk space in bytes below which writes are rejected, capped at 5% of the disk. Defaults
+     * to 16 MiB.
+     */
     diskReserveBytes: positive('bytes').default(16 * mebibyte),
-    /** All files are read once a day, at this speed, or faster when they are many. */
-    checkBytesPerSecond: positive('bytes a second').default(8 * mebibyte),
-    /** Idempotency keys: 76 bytes each, and what was answered. The leader's counts. */
+    /**
+     * Read rate of the daily file scrub in bytes per second. It is exceeded if the scrub would not
+     * finish within a day. Defaults to 8 MiB.
+     */
+    checkBytesPerSecond: positive('bytes per second').default(8 * mebibyte),
+    /**
+     * Memory in bytes for idempotency records: 76 bytes each plus the stored result. The leader's
+     * value applies to all servers. Defaults to 64 MiB.
+     */
     idempotencyMaxBytes: positive('bytes')
       .min(mebibyte, { error: 'expected at least 1 MiB' })
       .default(64 * mebibyte),
-    /** The past of the keys: so many change sets, bytes and hours are kept. The leader's count. */
+    /** Revisions of key history to keep. The leader's value applies. Defaults to 100,000. */
     historyMaxRevisions: positive('revisions').default(100_000),
+    /** Bytes of key history to keep. The leader's value applies. Defaults to 64 MiB. */
     historyMaxBytes: positive('bytes').default(64 * mebibyte),
+    /** Hours of key history to keep. The leader's value applies. Unlimited by default. */
     historyMaxHours: positive('hours').optional(),
-    /** All jobs together, payloads and results included. The leader's counts. */
+    /**
+     * Memory in bytes for all jobs, including payloads and results. The leader's value applies to
+     * all servers. Defaults to 512 MiB.
+     */
     jobsMaxBytes: positive('bytes').default(512 * mebibyte),
     /**
      * Memory quota for all replicated state; the smallest value among the members applies. Defaults
@@ -146,7 +169,7 @@ const limitsShape = z.strictObject(
       .min(memoryQuotaMinBytes, { error: 'expected at least 16 MiB' })
       .max(mebibyte * mebibyte, { error: 'expected at most 1 TiB' })
       .optional(),
-    /** Connections to a client server at a time. */
+    /** Maximum number of concurrent connections per gateway. Defaults to 4096. */
     httpConnectionsMax: positive('connections').default(4096),
     /** Open streams per gateway. Defaults to 10,000, or to `httpConnectionsMax` if higher. */
     httpStreamsMax: positive('streams').optional(),
@@ -156,15 +179,20 @@ const limitsShape = z.strictObject(
 
 const retentionShape = z.strictObject(
   {
-    /** Posted entries beyond this are dropped, the oldest first, in files of 16 MiB. */
+    /**
+     * Journal size in bytes above which the oldest entries are dropped, in files of up to 16 MiB.
+     * Unlimited by default.
+     */
     entriesMaxBytes: positive('bytes').optional(),
-    /** Posted entries older than this are dropped. */
+    /** Age in hours after which journal entries are dropped. Unlimited by default. */
     entriesMaxHours: positive('hours').optional(),
   },
   { error: shapeError },
 );
 
-const someText = z.string({ error: 'expected a text' }).min(1, { error: 'expected a text' });
+const someText = z
+  .string({ error: 'expected a string' })
+  .min(1, { error: 'expected a non-empty string' });
 const labelsMaxBytes = 1500;
 const labelText = someText.refine(text => Buffer.byteLength(text) <= 100, {
   error: 'expected at most 100 bytes',
@@ -177,57 +205,69 @@ const namesOf = (what: string) =>
   z.array(someText, { error: `expected a list of ${what}` }).default([]);
 const allowShape = z.strictObject(
   {
-    /** Programs that services may be, by path, or by name when they are on the PATH. */
+    /** Programs that services may run, by path or by name on the PATH. Defaults to none. */
     commands: namesOf('programs'),
-    /** Images that containers may be made of; without a tag, all of its tags. */
+    /** Allowed container images. A name without a tag allows all its tags. Defaults to none. */
     images: namesOf('images'),
-    /** Files and folders that containers may see, with all that is in them. */
+    /** Files and directory trees that containers may mount. Defaults to none. */
     mounts: namesOf('paths'),
-    /** Where published ports may be listened on, beside 127.0.0.1. */
+    /** Addresses besides 127.0.0.1 on which ports may be published. Defaults to none. */
     addresses: z.array(hostSchema, { error: 'expected a list of addresses' }).default([]),
-    /** Whether the engine may fetch images that it does not have. */
+    /** Whether the container engine may pull missing images. Defaults to false. */
     pull: z.boolean({ error: 'expected true or false' }).default(false),
   },
   { error: shapeError },
 );
 
-/** Whoever may deploy services runs programs here: so nothing is allowed that is not named. */
+/** Service settings. Deployments run code on the servers, so anything not listed is denied. */
 export const workloadsShape = z.strictObject(
   {
-    /** What can run services; by default, whatever something is allowed for on this machine. */
+    /** Drivers to enable. Defaults to `process` and `docker` if `allow` lists anything for them. */
     drivers: z
       .array(z.enum(drivers, { error: driverError }), { error: `${driverError}, in a list` })
       .min(1, { error: driverError })
       .optional(),
     allow: allowShape.default(() => allowShape.parse({})),
-    /** For constraints of services, such as `{"disk": "fast"}`. */
+    /** Node labels for placement constraints, such as `{"disk": "fast"}`. Defaults to none. */
     labels: z
-      .record(labelText, labelText, { error: 'expected an object of texts' })
-      .refine(labels => Object.keys(labels).length <= 50, { error: 'expected at most 50' })
-      // They travel with every message between the servers.
+      .record(labelText, labelText, { error: 'expected an object with string values' })
+      .refine(labels => Object.keys(labels).length <= 50, { error: 'expected at most 50 labels' })
+      // Labels are gossiped in every peer message, so they must stay small.
       .refine(labels => JSON.stringify(labels).length <= labelsMaxBytes, {
-        error: `expected at most ${labelsMaxBytes} bytes together`,
+        error: `expected at most ${labelsMaxBytes} bytes in total`,
       })
       .default({}),
-    /** Where compose files are taken over TCP; servers of one machine take the next ones. */
+    /**
+     * TCP port that accepts compose files. Further servers on the same machine use the next free
+     * ports. Defaults to 9093.
+     */
     gatewayPort: port.default(9093),
+    /** Listen address for `gatewayPort`. Defaults to 127.0.0.1. */
     gatewayHost: hostSchema.default('127.0.0.1'),
-    /** What a compose file has to begin with there, in a line of its own: `token …`. */
+    /**
+     * Secret that must precede each compose file sent over TCP, as the line `token <secret>`.
+     * Required unless `gatewayHost` is a loopback address.
+     */
     gatewayToken: someText.min(16, { error: 'expected at least 16 characters' }).optional(),
-    /** Whether a majority is asked for its loads before each deployment, or gossip is enough. */
+    /**
+     * Source of node loads for placement: `gossip` (the default) uses the gossiped values, and
+     * `ballot` polls a majority before each deployment.
+     */
     placement: z
       .enum(['gossip', 'ballot'], { error: 'expected "gossip" or "ballot"' })
       .default('gossip'),
   },
   { error: shapeError },
 );
-/** Services that may run nothing yet. */
+/** Default service settings, which allow no commands or images. */
 export const noWorkloads = workloadsShape.parse({});
 
 const configurationShape = z
   .strictObject(
     {
+      /** Optional server count. A mismatch with `nodes` only causes a warning. */
       num_nodes: positive('servers').optional(),
+      /** The gRPC address of each server, by server name. */
       nodes: z
         .record(
           z.string().regex(serverName, { error: serverNameRule }),
@@ -237,22 +277,27 @@ const configurationShape = z
           },
         )
         .refine(nodes => Object.keys(nodes).length > 0, { error: 'expected at least one server' })
-        // Nobody is called "constructor" unless the file says so.
+        // Drop the prototype, so that a lookup such as `nodes['constructor']` finds nothing.
         .transform(nodes => Object.assign(Object.create(null) as typeof nodes, nodes)),
+      /** New servers join only a cluster with this name. Defaults to `gossip-raft`. */
       clusterName: z
-        .string({ error: 'expected a text' })
+        .string({ error: 'expected a string' })
         .min(1, { error: 'expected a name' })
         .max(64, { error: 'expected at most 64 characters' })
         .default('gossip-raft'),
-      /** Relative to the configuration file. Each server has a folder of its own in it. */
+      /**
+       * Parent of the per-server data directories, relative to the configuration file. Defaults to
+       * `./data`.
+       */
       dataDirectory: z.string({ error: 'expected a path' }).min(1).default('./data'),
+      /** A timing profile name, or a profile with overrides. Defaults to the `default` profile. */
       timing: timingShape.default(timingProfiles.default),
       limits: limitsShape.default(() => limitsShape.parse({})),
-      /** How long posted entries can be read; for ever unless told otherwise. */
+      /** Retention limits for journal entries. By default they are kept forever. */
       retention: retentionShape.default(() => retentionShape.parse({})),
-      /** Without it, servers run no services. */
+      /** Enables services. If omitted, the servers run none. */
       workloads: workloadsShape.optional(),
-      /** Names under which client servers are reached, beside addresses and localhost. */
+      /** Host names that gateways accept besides IP addresses and localhost. Defaults to none. */
       allowedHosts: z
         .array(
           z.string({ error: 'expected a host name' }).min(1, { error: 'expected a host name' }),
@@ -267,17 +312,17 @@ const configurationShape = z
   .superRefine(({ workloads }, context) => {
     if (workloads === undefined || isLoopback(workloads.gatewayHost)) return;
     if (workloads.gatewayToken !== undefined) return;
-    const message = 'is needed where others than this machine reach the gateway';
+    const message = 'required when gatewayHost is not a loopback address';
     context.addIssue({ code: 'custom', path: ['workloads', 'gatewayToken'], message });
   })
   .superRefine(({ nodes }, context) => {
     const users = new Map<string, string>();
     for (const [id, { host, port: number }] of Object.entries(nodes)) {
-      // Two names for one place.
+      // Normalize the host, since localhost and 127.0.0.1 are the same address.
       const address = formatAddress({ host: canonicalHost(host), port: number });
       const other = users.get(address);
       if (other !== undefined) {
-        const message = `${address} is taken by ${other} already`;
+        const message = `${address} is already used by ${other}`;
         context.addIssue({ code: 'custom', path: ['nodes', id, 'port'], message });
       }
       users.set(address, id);
@@ -298,12 +343,12 @@ export type ParsedConfiguration =
   | {
       readonly type: 'invalid';
       readonly field: string;
-      /** The same, step by step; of an unknown field, its own. */
+      /** `field` as path segments. For an unknown field, the path includes that field's name. */
       readonly path: readonly PropertyKey[];
       readonly problem: string;
     };
 
-/** Checks a configuration and fills in the defaults; or names the first field that is wrong. */
+/** Validates a configuration and fills in defaults, or reports the first invalid field. */
 export function parseConfiguration(value: unknown): ParsedConfiguration {
   const result = configurationShape.safeParse(value);
   if (result.success) return { type: 'valid', configuration: result.data };

@@ -2,7 +2,7 @@ import { z } from 'zod';
 
 const loadedFields = ['path', 'warnings', 'clusterName', 'nodes', 'limits', 'timing'];
 
-/** Tells a loaded configuration from a file name or from the unparsed content of the file. */
+/** Distinguishes a loaded configuration from a file name or the unparsed content of the file. */
 export const loadedConfigurationSchema = z.custom(
   value => typeof value === 'object' && value !== null && loadedFields.every(name => name in value),
   'expected the result of loadConfiguration(file)',

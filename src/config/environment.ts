@@ -7,20 +7,22 @@ import { type ClusterConfiguration, noWorkloads } from './cluster-configuration.
 import { readEnvFile } from './env-file.ts';
 
 /*
- * What is said of a server beside its configuration, under the names of the course project: in the
- * environment, or in the file `.env` in the folder of the configuration. The environment counts
- * first. Names that are not of ours are somebody else's.
+ * Settings from environment variables and from the `.env` file next to the configuration file. The
+ * environment takes precedence. Unknown variables are ignored.
  */
 
-/** What only a server needs. */
+/** Environment settings that apply only to servers. */
 export type ServerSettings = {
-  /** Where the decisions on services are kept: a file, or a folder with one for each server. */
+  /**
+   * `LOG_PATH`: file for the placement decision log, or a directory with one file per server. By
+   * default no such log is written.
+   */
   readonly logPath: string | undefined;
-  /** The log of the server tells of all that the protocol does. */
+  /** `DEBUG`: whether to log every protocol event. Defaults to false. */
   readonly isDebug: boolean;
-  /** Where the server listens, and the others find it. */
+  /** `NET_IFACE`: address to listen on and announce to peers. Defaults to the configured host. */
   readonly ownHost: string | undefined;
-  /** How long each phase of a request takes is written down. */
+  /** `TIME`: whether to record the phase durations of service requests. Defaults to false. */
   readonly hasTimes: boolean;
 };
 
@@ -36,7 +38,7 @@ const settingNames = [
 
 type Environment = NodeJS.Dict<string>;
 
-/** Throws a StartupError with one sentence. */
+/** Reads the settings for the configuration file at `path`. Throws a StartupError if invalid. */
 export function serverSettings(path: string, environment: Environment): ServerSettings {
   const read = readerFor(path, environment);
   return {
@@ -47,7 +49,7 @@ export function serverSettings(path: string, environment: Environment): ServerSe
   };
 }
 
-/** The configuration with what is said beside it of ports and services. */
+/** Applies `RPC_PORT`, `GATEWAY_PORT` and `GOSSIP_RAFT_WORKLOADS` to the configuration. */
 export function withEnvironment<Configuration extends ClusterConfiguration>(
   configuration: Configuration,
   path: string,
@@ -62,14 +64,14 @@ export function withEnvironment<Configuration extends ClusterConfiguration>(
     ...configuration,
     ...(rpcPort === undefined ? {} : { nodes: numbered(nodes, rpcPort) }),
     ...(workloads === undefined ? {} : { workloads }),
-    // Whoever names the port wants the gateway; what it may start, only the configuration says.
+    // Setting the port enables services, but does not add anything to `workloads.allow`.
     ...(gatewayPort === undefined
       ? {}
       : { workloads: { ...(workloads ?? noWorkloads), gatewayPort } }),
   };
 }
 
-/** For a cluster that only this machine reaches. Those that it has are found on its PATH. */
+/** Permissive settings for a local demo cluster. The commands are looked up on the PATH. */
 const toPlayWith: typeof noWorkloads = {
   ...noWorkloads,
   allow: { ...noWorkloads.allow, commands: ['node', 'sleep', 'python3'] },
@@ -85,7 +87,7 @@ function readerFor(path: string, environment: Environment): Read {
   const file = join(dirname(path), '.env');
   const written = Object.fromEntries(readEnvFile(file));
   return (name, parse, expected) => {
-    // What is set to nothing is not set.
+    // An empty value counts as unset.
     const isHere = (environment[name] ?? '') !== '';
     const text = (isHere ? environment : written)[name] ?? '';
     if (!isHere && text.includes('\uFFFD')) {
@@ -127,7 +129,7 @@ function findWarning(name: string, value: string): string | undefined {
 
 type Nodes = ClusterConfiguration['nodes'];
 
-/** The address of one server, when it is not what the file says. */
+/** Overrides the configured host of one server, unless `host` is undefined. */
 export type OwnHost = { readonly id: string; readonly host: string | undefined };
 
 export function withOwnHost(nodes: Nodes, { id, host }: OwnHost): Nodes {
@@ -136,7 +138,7 @@ export function withOwnHost(nodes: Nodes, { id, host }: OwnHost): Nodes {
   return Object.assign(Object.create(null) as Nodes, nodes, { [id]: { ...node, host } });
 }
 
-/** The first server of each machine has the port, the others there the next ones. */
+/** Assigns consecutive ports, starting at `first`, to the servers of each host. */
 function numbered(nodes: Nodes, first: number): Nodes {
   const next = new Map<string, number>();
   const changed = Object.entries(nodes).map(([id, node]) => {
@@ -147,7 +149,7 @@ function numbered(nodes: Nodes, first: number): Nodes {
   return Object.assign(Object.create(null) as Nodes, Object.fromEntries(changed));
 }
 
-/** A slash at its end says that it is a folder, and stays. */
+/** Resolves a path and keeps a trailing slash, which marks it as a directory. */
 const pathFrom = (folder: string, text: string): string =>
   `${resolve(folder, text)}${text.endsWith('/') ? '/' : ''}`;
 

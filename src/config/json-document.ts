@@ -6,14 +6,14 @@ import {
   printParseErrorCode,
 } from 'jsonc-parser';
 
-/** Where something stands in a text, for people. */
+/** A 1-based position in a text file, for error messages. */
 export type TextPlace = { readonly line: number; readonly column: number };
 
 export type JsonDocument = {
   readonly value: unknown;
-  /** Fields that are there twice, which JSON.parse would pass over: the last one would count. */
+  /** Duplicate keys. `JSON.parse` would silently keep only the last value. */
   readonly repeated: readonly { readonly field: string; readonly place: TextPlace }[];
-  /** Where a field stands; what is not there has the place of what it would be in. */
+  /** Returns the position of a field, or of its nearest ancestor if the field is missing. */
   placeOf(path: readonly PropertyKey[]): TextPlace;
 };
 export type ReadDocument =
@@ -25,7 +25,7 @@ export type ReadDocument =
       readonly advice: string;
     };
 
-/** Reads JSON, and keeps where everything stands. */
+/** Parses JSON and keeps the source position of every field. */
 export function readJsonDocument(text: string): ReadDocument {
   const errors: ParseError[] = [];
   const tree = treeOf(text, errors);
@@ -47,13 +47,13 @@ function treeOf(text: string, errors: ParseError[]): Node | undefined {
   try {
     return parseTree(text, errors, { disallowComments: true, allowTrailingComma: false });
   } catch (error) {
-    // The parser calls itself for each level; nobody writes thousands of them by hand.
+    // The parser is recursive, so extreme nesting overflows the stack. Treat that as invalid.
     if (error instanceof RangeError) return undefined;
     throw error;
   }
 }
 
-/** The built-in parser is the stricter one; what it refuses is no JSON. */
+/** Parses with `JSON.parse`, which is stricter than jsonc-parser. Returns undefined on failure. */
 function parsedValue(text: string): { readonly parsed: unknown } | undefined {
   try {
     return { parsed: JSON.parse(text) };
@@ -79,7 +79,7 @@ function advise(text: string, offset: number): string {
   return /^['‘“„]/.test(after) ? 'use straight double quotes' : 'correct it';
 }
 
-/** Where the character is. */
+/** Converts a character offset to a line and column. */
 export function placeAt(text: string, offset: number): TextPlace {
   const before = text.slice(0, offset).split(/\r\n|\r|\n/);
   return { line: before.length, column: (before.at(-1)?.length ?? 0) + 1 };
@@ -89,7 +89,7 @@ function nearestNode(tree: Node, path: readonly PropertyKey[]): Node {
   const steps = path.filter(step => typeof step !== 'symbol');
   for (let length = steps.length; length > 0; length -= 1) {
     const node = findNodeAtLocation(tree, steps.slice(0, length));
-    // The name of a field says more than its value.
+    // Point at the key rather than at its value.
     if (node !== undefined) return node.parent?.type === 'property' ? node.parent : node;
   }
   return tree;

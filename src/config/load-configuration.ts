@@ -16,13 +16,13 @@ import {
 } from './xml-configuration.ts';
 
 export type LoadedConfiguration = ClusterConfiguration & {
-  /** The file it came from. */
+  /** Path of the configuration file. */
   readonly path: string;
-  /** Absolute. */
+  /** `dataDirectory` as an absolute path. */
   readonly dataRoot: string;
-  /** What is odd about the file, though it can be used. */
+  /** Problems in the file that do not prevent its use. */
   readonly warnings: readonly string[];
-  /** Whose file it is, where each server has one of its own. */
+  /** Name of the server that the file belongs to. Set only for per-server XML files. */
   readonly ownServer?: string;
 };
 
@@ -30,8 +30,8 @@ const sizeMaxBytes = mebibyte;
 const byteOrderMark = '\ufeff';
 
 /**
- * Reads and checks the configuration file, and what is said beside it. Throws a StartupError with
- * one sentence.
+ * Reads and validates a JSON or XML configuration file, then applies overrides from `environment`
+ * (default `process.env`) and from the `.env` file next to it. Throws a StartupError if invalid.
  */
 export const loadConfiguration = (
   path: string,
@@ -62,7 +62,7 @@ function loadFile(path: string): LoadedConfiguration {
   };
 }
 
-/** The file of one server of the course project: it names all of them. */
+/** Loads one server's XML file, which also lists all its peers. */
 function loadXml(path: string, text: string): LoadedConfiguration {
   const read = readXmlConfiguration(path, text);
   const configuration = completed(joinXmlConfigurations([read]), [path]);
@@ -81,7 +81,7 @@ function readJson(path: string, text: string): JsonDocument {
   const [repeated] = document.repeated;
   if (repeated === undefined) return document;
   const { field, place } = repeated;
-  const reason = 'it is there already, and only one of both could count';
+  const reason = 'duplicate key';
   throw new StartupError(`${path}: ${placeText(place)}: the field ${field}: ${reason}; remove one`);
 }
 
@@ -89,23 +89,25 @@ const withoutMark = (text: string): string => text.replace(byteOrderMark, '');
 
 function readText(path: string): string {
   const refuse = (reason: string): StartupError =>
-    new StartupError(`the configuration ${path}: ${reason}; name one with --config FILE`);
+    new StartupError(
+      `cannot load the configuration ${path}: ${reason}; pass one with --config FILE`,
+    );
   try {
-    // A pipe or a device may never end.
+    // Reading a pipe or a device could block forever.
     const stat = statSync(path);
-    if (!stat.isFile()) throw refuse('it is no file');
-    if (stat.size > sizeMaxBytes) throw refuse(`it has more than ${sizeMaxBytes} bytes`);
+    if (!stat.isFile()) throw refuse('not a regular file');
+    if (stat.size > sizeMaxBytes) throw refuse(`larger than ${sizeMaxBytes} bytes`);
     const bytes = readFileSync(path);
     if (isUtf16(bytes)) throw new StartupError(`${path} is UTF-16; save it as UTF-8`);
     return bytes.toString('utf8');
   } catch (error) {
     if (error instanceof StartupError) throw error;
     const { code } = error as NodeJS.ErrnoException;
-    throw refuse(code === 'ENOENT' ? 'there is no such file' : `it cannot be read (${code})`);
+    throw refuse(code === 'ENOENT' ? 'no such file' : `it cannot be read (${code})`);
   }
 }
 
-/** Its byte order mark is no valid UTF-8. */
+/** Detects a UTF-16 byte order mark, which cannot occur in valid UTF-8. */
 const isUtf16 = ([first, second]: Buffer): boolean =>
   (first === 0xff && second === 0xfe) || (first === 0xfe && second === 0xff);
 
@@ -122,7 +124,7 @@ function warningsOf(
   };
   const count = Object.keys(nodes).length;
   if (text.startsWith(byteOrderMark)) {
-    warn(undefined, 'it begins with a byte order mark, which is passed over; save it without one');
+    warn(undefined, 'the byte order mark is ignored; save the file without it');
   }
   if (text.includes('\uFFFD')) {
     const place = placeText(placeAt(text, text.indexOf('\uFFFD')));
@@ -130,17 +132,17 @@ function warningsOf(
   }
   if (num_nodes !== undefined && num_nodes !== count) {
     const servers = count === 1 ? '1 server' : `${count} servers`;
-    warn('num_nodes', `num_nodes says ${num_nodes}, but nodes lists ${servers}; the list counts`);
+    warn('num_nodes', `num_nodes is ${num_nodes}, but nodes lists ${servers}; using nodes`);
   }
   if (count === 2) {
-    warn('nodes', 'the majority of 2 servers is both of them: no failure is survived; list 3');
+    warn('nodes', 'a cluster of 2 servers needs both for a quorum and tolerates no failure; use 3');
   }
   return warnings;
 }
 
 /**
- * Tells apart member lists: servers with different ones must not found a cluster together. Names
- * only: the way to a server may look different from each place.
+ * Hashes the member list, so that servers with different lists never bootstrap a cluster together.
+ * Only names are hashed, because a server's address may differ from one peer to another.
  */
 export const membersHashOf = ({ nodes }: ClusterConfiguration): string =>
   createHash('sha256')

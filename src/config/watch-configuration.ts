@@ -2,16 +2,16 @@ import { unwatchFile, watchFile } from 'node:fs';
 import { StartupError } from '../common/errors/startup-error.ts';
 import { type LoadedConfiguration, loadConfiguration } from './load-configuration.ts';
 
-/** Looked at that often, not waited for: editors replace files, and not every disk tells of it. */
+/** Polling interval. `fs.watch` misses files that editors replace, and fails on some volumes. */
 const intervalMs = 500;
 
 export type ConfigurationListener = {
   changed(configuration: LoadedConfiguration): void;
-  /** It was changed and cannot be used: one sentence that says why. */
+  /** Called with the error message when the changed file is invalid. */
   invalid(sentence: string): void;
 };
 
-/** Tells whenever the file is changed, from now on. Returns what ends that. */
+/** Notifies the listener of every later change to the file. Returns a function to stop watching. */
 export function watchConfiguration(path: string, listener: ConfigurationListener): () => void {
   const look = (): void => {
     let configuration: LoadedConfiguration;

@@ -17,8 +17,8 @@ import {
 } from './cluster-configuration.ts';
 
 /*
- * The configuration files of the course project: one for each server, `ClusterConfig` with its id,
- * its address, its peers, and times in nanoseconds.
+ * Reads per-server XML configuration files. Each has a `ClusterConfig` element with the server's
+ * ID, its address, its peers, and timeouts in nanoseconds.
  */
 
 type Server = Endpoint & { readonly id: string };
@@ -28,7 +28,7 @@ export type XmlConfiguration = {
   readonly own: Server;
   readonly peers: readonly Server[];
   readonly timing: TimingValues;
-  /** One for each ignored element. */
+  /** One warning for each ignored element. */
   readonly warnings: readonly string[];
 };
 
@@ -51,14 +51,14 @@ const parser = new XMLParser({
   ignoreAttributes: true,
   parseTagValue: false,
   processEntities: false,
-  // One element would be an object otherwise, and two an array.
+  // Always produce arrays. By default the parser does so only for repeated elements.
   isArray: name => name !== 'ClusterConfig',
 });
 
-/** Elements of one name hold text or others; the parser gives both as it finds them. */
+/** Child elements by name. Each child is either text or a nested element. */
 type Element = { readonly [name: string]: readonly (string | Element)[] };
 
-/** Throws a StartupError that names the file and the element. */
+/** Parses one XML file. Throws a StartupError that names the file and the invalid element. */
 export function readXmlConfiguration(file: string, text: string): XmlConfiguration {
   if (text.includes('\0')) throw new StartupError(`${file} is UTF-16; save it as UTF-8`);
   const validity = XMLValidator.validate(text);
@@ -79,7 +79,7 @@ export function readXmlConfiguration(file: string, text: string): XmlConfigurati
   const peers = read.peers().filter(peer => !isSame(peer, own));
   for (const [place, { id }] of [own, ...peers].entries()) {
     if ([own, ...peers].findIndex(one => one.id === id) === place) continue;
-    throw read.problem('Peers', `the id ${id} is there twice, with other addresses`);
+    throw read.problem('Peers', `the ID ${id} appears more than once`);
   }
   return { file, own, peers, timing: read.timing(), warnings };
 }
@@ -91,7 +91,7 @@ const isSame = (one: Server, other: Server): boolean =>
 const isReachableAt = (listener: Endpoint, address: Endpoint): boolean =>
   isWildcard(listener.host) ? listener.port === address.port : isSameEndpoint(listener, address);
 
-/** Reads the children of one element, and says which of them is wrong. */
+/** Reads and validates the children of one XML element. */
 class ElementReader {
   readonly #file: string;
   readonly #element: Element;
@@ -112,7 +112,7 @@ class ElementReader {
     throw this.problem(name, `${JSON.stringify(text)}, ${serverNameRule}`);
   }
 
-  /** `:8081` is a port of this machine. */
+  /** Reads an address. One without a host, such as `:8081`, means localhost. */
   address(name: string): Endpoint {
     const text = this.#text(name);
     const problem = problemOfAddress(text);
@@ -120,7 +120,7 @@ class ElementReader {
     return parseAddress(text);
   }
 
-  /** `<Peers><Peer>…</Peer></Peers>`, or one `<Peers>…</Peers>` for each of them. */
+  /** Reads the peers from `<Peers><Peer>…</Peer></Peers>`, or from one `<Peers>` per peer. */
   peers(): readonly Server[] {
     const lists = (this.#element['Peers'] ?? []).filter(list => list !== '');
     const each = [
@@ -166,8 +166,8 @@ class ElementReader {
   }
 
   /**
-   * A commit is told with the next heartbeat: so what was said of either counts for both. Leases
-   * are not known there.
+   * Converts the XML timeouts. Heartbeats carry the commit index, so the shorter of
+   * HeartbeatTimeout and CommitTimeout sets their interval. The format has no lease setting.
    */
   timing(): TimingValues {
     const electionMs = this.#milliseconds('ElectionTimeout');
@@ -177,7 +177,7 @@ class ElementReader {
       throw this.problem('HeartbeatTimeout', text);
     }
     const soonest = Math.min(heartbeatMs, this.#milliseconds('CommitTimeout'));
-    // More often than was asked for does no harm; a lost heartbeat must cost no leader its office.
+    // Shorten the interval if necessary, so that one lost heartbeat cannot trigger an election.
     const fitting = Math.min(soonest, Math.floor(electionMs / heartbeatsPerElection));
     if (fitting < 1) throw this.problem('ElectionTimeout', `${electionMs} ms, expected at least 3`);
     return { heartbeatMs: fitting, electionMs, leaseMs: electionMs };
@@ -194,32 +194,32 @@ class ElementReader {
   #text(name: string): string {
     const [value, ...more] = this.#element[name] ?? [];
     if (value === undefined) throw this.problem(name, 'it is missing');
-    if (more.length > 0) throw this.problem(name, 'it is there twice, and only one could count');
+    if (more.length > 0) throw this.problem(name, 'it appears more than once');
     if (typeof value === 'string') return value.trim();
-    throw this.problem(name, 'expected a text, and there are other elements in it');
+    throw this.problem(name, 'expected text, not child elements');
   }
 }
 
-/** What cluster-configuration.json says of the same cluster. Throws when the files disagree. */
+/** Merges per-server XML files into the JSON configuration format. Throws if they conflict. */
 export function joinXmlConfigurations(all: readonly XmlConfiguration[]): {
   readonly nodes: Readonly<Record<string, Endpoint>>;
   readonly timing: TimingValues;
 } {
   const [first, ...others] = all;
-  if (first === undefined) throw new StartupError('name the file of each server');
+  if (first === undefined) throw new StartupError('pass one XML file per server');
   for (const other of others) demandAgreement(first, other);
   demandOwnIds(all);
   const nodes = new Map(all.map(({ own: { id, host, port } }) => [id, { host, port }]));
   for (const one of all) {
     for (const { id, host, port } of one.peers) {
       const known = nodes.get(id);
-      // One file alone says it all; where each server has one, a peer without a file is a mistake.
+      // A single file describes the entire cluster. With several files, every peer needs one.
       if (known === undefined && others.length > 0) {
-        throw contradiction(one, 'Peers', `there is no file of ${id}`);
+        throw contradiction(one, 'Peers', `no file was given for ${id}`);
       }
       if (known !== undefined && !isReachableAt(known, { host, port })) {
         const told = formatAddress({ host, port });
-        const text = `${id} is at ${told}, elsewhere at ${formatAddress(known)}`;
+        const text = `${id} is at ${told} here but at ${formatAddress(known)} in another file`;
         throw contradiction(one, 'Peers', text);
       }
       nodes.set(id, { host, port });
@@ -228,7 +228,7 @@ export function joinXmlConfigurations(all: readonly XmlConfiguration[]): {
   return { nodes: Object.fromEntries(nodes), timing: first.timing };
 }
 
-/** With all that such files do not speak of. Throws when something of them cannot be used here. */
+/** Validates merged XML settings and fills in the defaults. Throws a StartupError if invalid. */
 export function completed(
   joined: ReturnType<typeof joinXmlConfigurations>,
   files: readonly string[],
@@ -242,7 +242,7 @@ function demandOwnIds(all: readonly XmlConfiguration[]): void {
   const owners = new Map<string, XmlConfiguration>();
   for (const one of all) {
     const known = owners.get(one.own.id);
-    if (known !== undefined) throw contradiction(one, 'MyID', `${known.file} has it, too`);
+    if (known !== undefined) throw contradiction(one, 'MyID', `${known.file} has the same ID`);
     owners.set(one.own.id, one);
   }
 }
@@ -255,6 +255,6 @@ function demandAgreement(one: XmlConfiguration, other: XmlConfiguration): void {
   for (const [field, element] of Object.entries(elements)) {
     const [mine, theirs] = [one, other].map(({ timing }) => timing[field as keyof TimingValues]);
     if (mine === theirs) continue;
-    throw contradiction(other, element, `${theirs} ms, and in ${one.file} ${mine} ms`);
+    throw contradiction(other, element, `${theirs} ms here but ${mine} ms in ${one.file}`);
   }
 }

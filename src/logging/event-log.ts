@@ -11,28 +11,28 @@ import { mebibyte } from '../common/types.ts';
 
 export type LogFormat = 'text' | 'json';
 export type EventLogOptions = {
-  /** Who speaks: the name of the server, or `client`. */
+  /** Name shown on each line: the server name, or `client` for a gateway. */
   readonly name: string;
   readonly format: LogFormat;
-  /** Undefined: only the terminal. */
+  /** Log file path. If omitted, lines go only to the terminal. */
   readonly file?: string;
-  /** Tells of everything, as it happens. */
+  /** Logs every event immediately, without aggregation or rate limits. Defaults to false. */
   readonly isDebug?: boolean;
 };
 
 const fileMaxBytes = 10 * mebibyte;
 const filesMax = 5;
-/** What happens all the time is told at most this often, added up. */
+/** Interval for aggregating frequent events and for rate limiting. */
 const summaryIntervalMs = 5000;
-/** Lines of one kind within an interval; what comes beyond is counted. */
+/** Maximum lines per event type and interval. Further lines are only counted. */
 const linesPerKindMax = 10;
 
 type Pulled = Extract<ClusterEvent, { type: 'pulled' }>;
 type Committed = Extract<ClusterEvent, { type: 'committed' }>;
 
 /**
- * Tells people what happens: one line with time, level and server, in the terminal and in a file.
- * A busy cluster floods nobody: pulls and commits are added up, repeated lines are counted.
+ * Writes cluster events to the terminal and to a rotating log file. To keep a busy cluster from
+ * flooding the log, pulls and commits are aggregated and other events are rate limited.
  */
 export class EventLog {
   readonly #options: EventLogOptions;
@@ -53,7 +53,7 @@ export class EventLog {
       this.say(level, text);
       return;
     }
-    // Every heartbeat: news only for those who watch the protocol itself.
+    // These can occur on every heartbeat, so they are logged only in debug mode.
     if (event.type === 'roundStarted' || event.type === 'pullRefused') return;
     if (event.type === 'pulled') {
       const count = event.count + (this.#pulled?.count ?? 0);
@@ -68,9 +68,9 @@ export class EventLog {
     }
   }
 
-  /** Somebody was turned away; many of them are one line. */
+  /** Logs a rejected message. Rate limited. */
   refused(address: string, reason: string): void {
-    this.#once('refused', 'warn', `refused a message of ${address}: ${reason}`);
+    this.#once('refused', 'warn', `rejected a message from ${address}: ${reason}`);
   }
 
   /** Logs an unexpected error that failed one request. Rate limited. */
@@ -83,7 +83,7 @@ export class EventLog {
     this.#logger.log(level, text);
   }
 
-  /** Says why the process ends at once: past the logger, which would need time to write. */
+  /** Logs a fatal error synchronously. The asynchronous logger would not flush before the exit. */
   sayLast(text: string): void {
     const { name, file } = this.#options;
     const line = `${new Date().toISOString()} error ${name}  ${text}\n`;
@@ -91,7 +91,7 @@ export class EventLog {
     if (file !== undefined) appendFileSync(file, line);
   }
 
-  /** Writes out what waits. The process may end when this resolves. */
+  /** Logs a final message and flushes. The process may exit once this resolves. */
   close(lastWords: string): Promise<void> {
     clearInterval(this.#timer);
     this.#summarize();
@@ -109,7 +109,7 @@ export class EventLog {
     this.#timer ??= this.#startTimer();
   }
 
-  /** The first of a quiet time is told at once, what follows with the next summary. */
+  /** Logs the first event after an idle period at once. Later ones wait for the next summary. */
   #summarizeSoon(): void {
     if (this.#timer !== undefined) return;
     this.#timer = this.#startTimer();
@@ -126,7 +126,7 @@ export class EventLog {
     this.#tellProgress();
     for (const [kind, count] of this.#lines) {
       const more = count - linesPerKindMax;
-      if (more > 0) this.say('info', `and ${more} more lines of the kind "${kind}"`);
+      if (more > 0) this.say('info', `suppressed ${more} more "${kind}" lines`);
     }
     this.#lines = new Map();
     if (!isQuiet) return;
@@ -188,8 +188,8 @@ function createFolder(path: string): void {
   } catch (error) {
     const { code } = error as NodeJS.ErrnoException;
     throw new StartupError(
-      `the folder ${path} for log files cannot be used (${code}); ` +
-        'choose another place with --data-dir, or mend its permissions',
+      `the log directory ${path} cannot be used (${code}); fix its permissions, or pass ` +
+        'another --data-dir',
     );
   }
 }

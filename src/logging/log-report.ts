@@ -1,10 +1,10 @@
-/* What the log of a server, or of several, says of a run: for `gossip-raft loganalyze`. */
+/* Summarizes server logs for `gossip-raft loganalyze`. */
 
 type Count = readonly [kind: string, count: number];
 const mostFirst = (counts: Iterable<Count>): readonly Count[] =>
   [...counts].sort(([, one], [, other]) => other - one);
 
-/** With which a server parts, for whoever counts: `has sent heartbeat 120, pullEntries 7`. */
+/** Formats the shutdown line that `loganalyze` parses: `has sent heartbeat 120, pullEntries 7`. */
 export const sentMessagesText = (byKind: Readonly<Record<string, number>>): string => {
   const kinds = mostFirst(Object.entries(byKind));
   return `has sent ${kinds.map(([kind, count]) => `${kind} ${count}`).join(', ') || 'nothing'}`;
@@ -23,7 +23,7 @@ const sent = /^has sent (.+)$/;
 
 type Line = { readonly name: string; readonly message: string };
 
-/** A line of either format; undefined when it is of something else. */
+/** Parses a text or JSON log line. Returns undefined if the line is not recognized. */
 function lineOf(line: string): Line | undefined {
   if (!line.startsWith('{')) return textLine.exec(line)?.groups as Line | undefined;
   try {
@@ -34,7 +34,10 @@ function lineOf(line: string): Line | undefined {
   }
 }
 
-/** Who served where, who led how often, and what was sent. Undefined: it is no log of ours. */
+/**
+ * Reports each server's ports and terms as leader, and the total message counts. Returns undefined
+ * if the input has no server log lines.
+ */
 export function reportOf(logs: string): string | undefined {
   const servers = new Map<string, ServerReport>();
   for (const text of logs.split('\n')) {
@@ -76,12 +79,12 @@ const ledText = (terms: readonly number[]): string => {
     : `${terms.length} times (terms ${terms.join(', ')})`;
 };
 
-/** Each kind on a line, the most frequent one first. */
+/** Formats one line per message kind, most frequent first. */
 function messageLines(counts: readonly ReadonlyMap<string, number>[]): readonly string[] {
   const sums = new Map<string, number>();
   for (const messages of counts) {
     for (const [kind, count] of messages) sums.set(kind, (sums.get(kind) ?? 0) + count);
   }
-  if (sums.size === 0) return ['messages  unknown: no server has told on its way out'];
+  if (sums.size === 0) return ['messages  unknown: counts are logged only on a clean shutdown'];
   return mostFirst(sums).map(([kind, count]) => `messages  ${kind} ${count}`);
 }

@@ -12,7 +12,7 @@ test('concurrent evaluations get different ports before any server listens', asy
   t.is(new Set(ports).size, 4);
 });
 
-test('evaluations that start in the same second get different folders', t => {
+test('evaluations that start in the same second get different directories', t => {
   const results = mkdtempSync(join(tmpdir(), 'gossip-raft-results-'));
   t.teardown(() => rmSync(results, { recursive: true }));
   t.is(new Set([1, 2, 3].map(() => newFolder(results))).size, 3);

@@ -7,7 +7,7 @@ import { loadConfiguration } from '../../src/config/load-configuration.ts';
 
 const node = (port: number, host = 'localhost') => ({ host, port });
 
-/** A configuration with that file beside it; its path. */
+/** Writes a configuration and a `.env` file next to it. Returns the configuration's path. */
 function fileBeside(t: ExecutionContext, written: string | Buffer, fields: object = {}): string {
   const folder = mkdtempSync(join(tmpdir(), 'gossip-raft-env-'));
   t.teardown(() => rmSync(folder, { recursive: true }));
@@ -18,19 +18,19 @@ function fileBeside(t: ExecutionContext, written: string | Buffer, fields: objec
   return path;
 }
 
-test('the environment counts more than .env, and that more than the configuration', t => {
+test('the environment overrides .env, which overrides the configuration file', t => {
   const workloads = { allow: { commands: ['sleep'] }, gatewayPort: 7000 };
   const path = fileBeside(t, 'RPC_PORT=4000\nGATEWAY_PORT=\nCOLOUR=blue\n', { workloads });
   const portsOf = (environment: NodeJS.Dict<string>): readonly (number | undefined)[] => {
     const { nodes, workloads: said } = loadConfiguration(path, environment);
     return [...Object.values(nodes).map(({ port }) => port), said?.gatewayPort];
   };
-  t.deepEqual(portsOf({}), [4000, 4001, 4000, 7000], 'the servers of one machine have the next');
+  t.deepEqual(portsOf({}), [4000, 4001, 4000, 7000], 'servers on one host get consecutive ports');
   t.deepEqual(portsOf({ RPC_PORT: '5000' }), [5000, 5001, 5000, 7000]);
   t.deepEqual(portsOf({ RPC_PORT: '', GATEWAY_PORT: '6000' }), [4000, 4001, 4000, 6000]);
 });
 
-test('who names a port for the gateway has it, and may run nothing by that', t => {
+test('GATEWAY_PORT enables services without allowing any command', t => {
   const path = fileBeside(t, '');
   t.is(loadConfiguration(path, {}).workloads, undefined);
   const { workloads } = loadConfiguration(path, { GATEWAY_PORT: '9093' });
@@ -39,7 +39,7 @@ test('who names a port for the gateway has it, and may run nothing by that', t =
   t.is(toPlay?.allow.commands[0], 'node');
 });
 
-test('a server finds its settings there, paths as from the configuration', t => {
+test('server settings are read from .env, with paths relative to the configuration file', t => {
   const path = fileBeside(t, 'LOG_PATH=log/\nNET_IFACE=10.0.0.7\nTIME=1\nDEBUG=0\n');
   t.deepEqual(serverSettings(path, { DEBUG: 'true' }), {
     logPath: join(path, '..', 'log/'),
@@ -48,10 +48,10 @@ test('a server finds its settings there, paths as from the configuration', t => 
     isDebug: true,
   });
   const { ownHost } = serverSettings(path, { NET_IFACE: 'lo' });
-  t.true(ownHost === '127.0.0.1' || ownHost === undefined, 'an interface stands for its address');
+  t.true(ownHost === '127.0.0.1' || ownHost === undefined, 'an interface resolves to its address');
 });
 
-test('a wrong value has one sentence, with where it stands', t => {
+test('the error for an invalid variable names its source and the expected value', t => {
   const path = fileBeside(t, 'RPC_PORT=70000\nTIME=yes\n');
   t.throws(() => loadConfiguration(path, {}), {
     name: 'StartupError',

@@ -10,27 +10,28 @@ const n2 = '"n2": {"host": "127.0.0.1", "port": 17051}';
 export type OddFile = {
   readonly what: string;
   readonly text: string | Buffer;
-  /** Of the refusal, or of the warning with which the file is used. */
+  /** The expected error, or the expected warning if `isAccepted` is set. */
   readonly sentence: RegExp;
   readonly isUsed?: true;
 };
 
-/** Files as hands write them, and what is said of them: each with its line and column. */
+/** Configuration files with common mistakes, and the message expected for each. */
 export const oddFiles: readonly OddFile[] = [
   {
-    what: 'a server twice',
+    what: 'a duplicate server',
     text: `{"nodes": {\n  ${n0},\n  ${n0}\n}}`,
-    sentence: /line 3, column 3: the field nodes\.n0: it is there already/,
+    sentence: /line 3, column 3: the field nodes\.n0: duplicate key/,
   },
   {
-    what: 'a field twice',
+    what: 'a duplicate field',
     text: `{"nodes": {${n0}},\n"nodes": {${n1}}}`,
-    sentence: /line 2, column 1: the field nodes: it is there already/,
+    sentence: /line 2, column 1: the field nodes: duplicate key/,
   },
   {
-    what: 'one port under two names',
+    what: 'one port on both localhost and 127.0.0.1',
     text: `{"nodes": {\n  ${n0},\n  ${n2}\n}}`,
-    sentence: /line 3, column 31: the field nodes\.n2\.port: 127\.0\.0\.1:17051 is taken by n0/,
+    sentence:
+      /line 3, column 31: the field nodes\.n2\.port: 127\.0\.0\.1:17051 is already used by n0/,
   },
   {
     what: 'a missing comma',
@@ -42,48 +43,48 @@ export const oddFiles: readonly OddFile[] = [
     text: `{"nodes": {${n0}}} // three`,
     sentence: /is not JSON \(line 1, column \d+: invalid comment token\)/,
   },
-  { what: 'nothing', text: '', sentence: /is not JSON \(line 1, column 1: value expected\)/ },
+  { what: 'an empty file', text: '', sentence: /is not JSON \(line 1, column 1: value expected\)/ },
   {
-    what: 'endless brackets',
+    what: 'excessive nesting',
     text: '['.repeat(500_000),
     sentence: /is not JSON \(line 1, column 1: /,
   },
   {
-    what: 'another encoding',
+    what: 'a UTF-16 file',
     text: Buffer.from('\ufeff{}', 'utf16le'),
     sentence: /is UTF-16; save it as UTF-8/,
   },
   {
-    what: 'a slip in the third line',
+    what: 'a misspelled field',
     text: `{"nodes": {\n${n0}},\n "timng": 1}`,
     sentence: /line 3, column 2: the document: unknown field "timng"/,
   },
   {
-    what: 'a wrong value',
+    what: 'an out-of-range port',
     text: `{"nodes": {\n${n0.replace('17051', '0')}}}`,
     sentence: /line 2, column 29: the field nodes\.n0\.port: expected a port/,
   },
   {
     what: 'a byte order mark',
     text: `\ufeff{\n  "nodes": {${n0}}}`,
-    sentence: /line 1, column 1: it begins with a byte order mark, which is passed over/,
+    sentence: /line 1, column 1: the byte order mark is ignored/,
     isUsed: true,
   },
   {
-    what: 'two servers only',
+    what: 'a two-server cluster',
     text: `{\n  "nodes": {${n0}, ${n1}}}`,
-    sentence: /line 2, column 3: the majority of 2 servers is both of them: no failure is survived/,
+    sentence: /line 2, column 3: a cluster of 2 servers needs both for a quorum/,
     isUsed: true,
   },
   {
-    what: 'a wrong number of servers',
+    what: 'a wrong num_nodes',
     text: `{"num_nodes": 5, "nodes": {${n0}}}`,
-    sentence: /line 1, column 2: num_nodes says 5, but nodes lists 1 server; the list counts/,
+    sentence: /line 1, column 2: num_nodes is 5, but nodes lists 1 server; using nodes/,
     isUsed: true,
   },
 ];
 
-/** What is wrong with what is said of the file; undefined when it is as it shall be. */
+/** Loads the file. Returns undefined if it gives the expected message, otherwise the mismatch. */
 export function checkOddFile({ what, text, sentence, isUsed }: OddFile): string | undefined {
   const folder = mkdtempSync(join(tmpdir(), 'gossip-raft-config-'));
   const path = join(folder, 'c.json');
@@ -91,7 +92,7 @@ export function checkOddFile({ what, text, sentence, isUsed }: OddFile): string 
     writeFileSync(path, text);
     const said = sentencesOf(path);
     const isRight = said.isUsed === (isUsed ?? false) && said.sentences.some(s => sentence.test(s));
-    return isRight ? undefined : `${what}: ${said.sentences.join('; ') || 'nothing is said'}`;
+    return isRight ? undefined : `${what}: ${said.sentences.join('; ') || 'no message'}`;
   } finally {
     rmSync(folder, { recursive: true });
   }

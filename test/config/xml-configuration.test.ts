@@ -9,7 +9,7 @@ const peer = (id: number, address = `localhost:${8080 + id}`): string =>
 const peersOf = (...peers: readonly string[]): string =>
   `<Peers>${peers.map(one => `<Peer>${one}</Peer>`).join('')}</Peers>`;
 
-/** The file of server 1, with some of it changed; undefined leaves an element away. */
+/** Builds the XML file of server 1 with overrides. An undefined value omits the element. */
 function fileOf({ Peers = peersOf(peer(2), peer(3)), ...changes }: Fields = {}): string {
   const elements: Fields = {
     MyID: '1',
@@ -29,7 +29,7 @@ const read = (text: string, file = 'config1.xml') => readXmlConfiguration(file, 
 const joined = (...texts: readonly string[]) =>
   joinXmlConfigurations(texts.map((text, place) => read(text, `config${place + 1}.xml`)));
 
-test('one file tells of all servers, and its times are honoured', t => {
+test('a single XML file yields all servers and the timing', t => {
   t.deepEqual(joined(fileOf()), {
     nodes: {
       n1: { host: 'localhost', port: 8081 },
@@ -40,56 +40,59 @@ test('one file tells of all servers, and its times are honoured', t => {
   });
 });
 
-test('peers are a list in one element, or an element each, and may be one alone', t => {
+test('XML peers may be nested or repeated elements, and the list may be empty', t => {
   const each = `<Peers>${peer(2)}</Peers><Peers>${peer(3)}</Peers>`;
   t.deepEqual(joined(fileOf({ Peers: each })), joined(fileOf()));
   t.deepEqual(Object.keys(joined(fileOf({ Peers: peersOf(peer(2)) })).nodes), ['n1', 'n2']);
   t.deepEqual(Object.keys(joined(fileOf({ Peers: '<Peers/>' })).nodes), ['n1']);
-  // Some list themselves, too.
+  // A server may list itself as a peer.
   t.deepEqual(joined(fileOf({ Peers: peersOf(peer(1), peer(2), peer(3)) })), joined(fileOf()));
 });
 
-test('the files of all servers make one configuration', t => {
+test('the XML files of all servers merge into one configuration', t => {
   const second = { MyID: '2', ListenerAddress: ':8082', Peers: peersOf(peer(1), peer(3)) };
   const third = { MyID: '3', ListenerAddress: ':8083', Peers: peersOf(peer(1), peer(2)) };
   t.deepEqual(joined(fileOf(), fileOf(second), fileOf(third)), joined(fileOf()));
 });
 
-const wrong: readonly (readonly [text: string, sentence: RegExp])[] = [
+const wrong: readonly (readonly [text: string, message: RegExp])[] = [
   ['<ClusterConfig><MyID>1</ClusterConfig>', /config1\.xml is not XML \(line 1, column 23/],
   ['<Other/>', /ClusterConfig is missing/],
   [fileOf({ MyID: undefined }), /element MyID: it is missing/],
-  [fileOf({ MyID: '1</MyID><MyID>2' }), /element MyID: it is there twice/],
+  [fileOf({ MyID: '1</MyID><MyID>2' }), /element MyID: it appears more than once/],
   [fileOf({ MyID: '../x' }), /element MyID: "\.\.\/x", expected a name/],
   [fileOf({ ListenerAddress: 'localhost' }), /element ListenerAddress: expected an address/],
   [fileOf({ ElectionTimeout: '1s' }), /element ElectionTimeout: "1s", expected nanoseconds/],
   [fileOf({ CommitTimeout: '0' }), /element CommitTimeout: "0", expected nanoseconds/],
   [fileOf({ HeartbeatTimeout: '1000000000' }), /HeartbeatTimeout: 1000 ms, expected less/],
-  [fileOf({ Peers: peersOf(peer(2), peer(2, 'x:1')) }), /element Peers: the id n2 is there twice/],
+  [
+    fileOf({ Peers: peersOf(peer(2), peer(2, 'x:1')) }),
+    /element Peers: the ID n2 appears more than once/,
+  ],
   [fileOf({ Peers: '<Peers><Peer>2</Peer></Peers>' }), /element Peer: expected an ID and/],
   [fileOf({ Peers: peersOf('<ID>2</ID>') }), /element Address: it is missing/],
 ];
 
-test('what cannot be read is named by file and element', t => {
+test('errors in an XML configuration name the file and the element', t => {
   for (const [text, message] of wrong)
     t.throws(() => read(text), { instanceOf: StartupError, message });
 });
 
-test('files that contradict each other are refused', t => {
+test('conflicting XML files are rejected', t => {
   const second = (changes: Fields = {}): string =>
     fileOf({ MyID: '2', ListenerAddress: ':8082', Peers: peersOf(peer(1)), ...changes });
-  const both: readonly (readonly [first: Fields, second: Fields, sentence: RegExp])[] = [
+  const both: readonly (readonly [first: Fields, second: Fields, message: RegExp])[] = [
     [
       {},
       { MyID: '1', Peers: '<Peers/>' },
-      /config2\.xml: the element MyID: config1\.xml has it, too/,
+      /config2\.xml: the element MyID: config1\.xml has the same ID/,
     ],
-    [{}, {}, /config1\.xml: the element Peers: there is no file of n3/],
+    [{}, {}, /config1\.xml: the element Peers: no file was given for n3/],
     [{}, { ElectionTimeout: '2000000000' }, /config2\.xml: the element ElectionTimeout: 2000 ms/],
     [
       { Peers: peersOf(peer(2, 'elsewhere:1')) },
       {},
-      /config1\.xml: the element Peers: n2 is at elsewhere:1, elsewhere at localhost:8082/,
+      /config1\.xml: the element Peers: n2 is at elsewhere:1 here but at localhost:8082/,
     ],
   ];
   for (const [first, other, message] of both) {

@@ -18,21 +18,20 @@ export function addBackupCommands(program: Command): void {
     .command('restore')
     .description('create the data directories of a new cluster from a backup')
     .argument('[file]', 'backup file; restore it before starting the servers')
-    .option(
-      '--from-text <file>',
-      'replay a logs.txt into a running, empty cluster instead',
-    )
+    .option('--from-text <file>', 'replay a logs.txt into a running, empty cluster instead')
     .option('--server <name...>', 'restore only these servers (default: all configured servers)')
     .addOption(configOption())
     .addOption(dataOption())
     .action(async (file: string | undefined, options) => {
       if (options.fromText !== undefined) {
-        if (file !== undefined) throw new StartupError('pass either a backup file or --from-text, not both');
+        if (file !== undefined)
+          throw new StartupError('pass either a backup file or --from-text, not both');
         const { restoreText } = await import('./restore-text.ts');
         await restoreText(options.fromText, options);
         return;
       }
-      if (file === undefined) throw new StartupError('missing backup file; usage: gossip-raft restore FILE');
+      if (file === undefined)
+        throw new StartupError('missing backup file; usage: gossip-raft restore FILE');
       const { restoreBackup } = await import('./restore-backup.ts');
       await restoreBackup(file, options);
     });

@@ -65,7 +65,8 @@ export function assertNoServerState(path: string): void {
   );
   if (found === undefined) return;
   throw new StartupError(
-    `${path} already contains server data (${found}) and may be in use; pass another ` + `--data-dir, or remove the server's files first`,
+    `${path} already contains server data (${found}) and may be in use; pass another ` +
+      `--data-dir, or remove the server's files first`,
   );
 }
 
@@ -81,7 +82,9 @@ export async function replaceState(
   const position = { ...content.position, index: floorBeyond(content.position.index) as LogIndex };
   // Servers reject messages with an index above `countMax`, so the new log needs headroom.
   if (floorBeyond(position.index) > countMax) {
-    throw new StartupError('this data has been restored too many times: log indexes would overflow');
+    throw new StartupError(
+      'this data has been restored too many times: log indexes would overflow',
+    );
   }
   try {
     return await installState(nodeFileSystem, path, staging =>

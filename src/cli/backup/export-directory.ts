@@ -23,7 +23,8 @@ import {
 export async function exportDirectory(directory: string, file: string): Promise<void> {
   const [path, target] = [resolve(directory), resolve(file)];
   demandDataDirectory(path);
-  if (existsSync(target)) throw new StartupError(`${target} already exists; choose another file name`);
+  if (existsSync(target))
+    throw new StartupError(`${target} already exists; choose another file name`);
   const lock = lockDirectoryForReading(path);
   await writeExport(path, target).finally(() => lock.release());
 }

@@ -58,9 +58,7 @@ export function demandDataDirectory(path: string): void {
   }
   const isOurs = (name: string): boolean => isStateFile(name) || isPendingInstall(name);
   if (fileSystem.list(path).some(isOurs)) return;
-  throw new StartupError(
-    `${path} contains no server data; pass a data directory such as data/n0`,
-  );
+  throw new StartupError(`${path} contains no server data; pass a data directory such as data/n0`);
 }
 
 /** Reads the data directory of a stopped server without modifying it. Loads the entire log. */

@@ -82,7 +82,9 @@ async function describe(survey: Survey, nodeId: string, path: string): Promise<s
   const certain = certainIndex === 0 ? 'nothing' : `entries up to ${certainIndex}`;
   const tail =
     position.index > certainIndex
-      ? `entries ${certainIndex + 1} to ${position.index} will be treated as committed ` + 'although the newest may not have been, so writes with an unknown outcome may take ' + 'effect'
+      ? `entries ${certainIndex + 1} to ${position.index} will be treated as committed ` +
+        'although the newest may not have been, so writes with an unknown outcome may take ' +
+        'effect'
       : 'no uncommitted entries will be applied';
   return [
     `${path}: server ${nodeId} of the cluster "${name}" (${id}), term ${termOf(survey)}`,
@@ -93,7 +95,8 @@ async function describe(survey: Survey, nodeId: string, path: string): Promise<s
     `  journal entries        ${await objectsText(survey)}`,
     `  other members          ${others.join(', ') || 'unknown'}`,
     'consequences of creating a new cluster from this directory:',
-    `  - any writes that the other servers committed after entry ${position.index} are lost; ` + 'only those servers can show whether there are any',
+    `  - any writes that the other servers committed after entry ${position.index} are lost; ` +
+      'only those servers can show whether there are any',
     `  - ${tail}`,
     '  - client sessions end, and watches fail because their history is compacted',
     ...problems.map(problem => `  - ${problem}`),
@@ -114,7 +117,8 @@ async function demandContent(survey: Survey, path: string): Promise<void> {
   const { position, metadata } = survey;
   if (metadata?.isDeparted === true) {
     throw new StartupError(
-      `cannot recover from ${path}: its server was removed from the cluster; use the ` + 'directory of a current member',
+      `cannot recover from ${path}: its server was removed from the cluster; use the ` +
+        'directory of a current member',
     );
   }
   if (position.index === 0) {
@@ -123,7 +127,9 @@ async function demandContent(survey: Survey, path: string): Promise<void> {
   for await (const found of objectsOf(survey)) {
     if (found.type === 'batch') continue;
     throw new StartupError(
-      `journal entries ${found.from} to ${found.to} cannot be read in ${path}, and the ` + 'journal must have no gaps; use another directory, or save the readable data with ' + '"gossip-raft export"',
+      `journal entries ${found.from} to ${found.to} cannot be read in ${path}, and the ` +
+        'journal must have no gaps; use another directory, or save the readable data with ' +
+        '"gossip-raft export"',
     );
   }
 }
@@ -131,19 +137,26 @@ async function demandContent(survey: Survey, path: string): Promise<void> {
 function addressIn({ nodes, path }: LoadedConfiguration, nodeId: string): string {
   const node = nodes[nodeId];
   if (node !== undefined) return addressText(node);
-  throw new StartupError(`${path} does not list ${nodeId}; pass a file with its address using --config`);
+  throw new StartupError(
+    `${path} does not list ${nodeId}; pass a file with its address using --config`,
+  );
 }
 
 async function demandConsent(isGiven: boolean, path: string): Promise<void> {
   if (isGiven) return;
   if (process.stdin.isTTY !== true) {
-    throw new StartupError('cannot ask for confirmation: stdin is not a terminal. Nothing was changed. Pass --yes ' + 'to continue.');
+    throw new StartupError(
+      'cannot ask for confirmation: stdin is not a terminal. Nothing was changed. Pass --yes ' +
+        'to continue.',
+    );
   }
   const terminal = createInterface({ input: process.stdin, output: process.stdout });
   const question =
-    'Never restart another server of the old cluster with its old data directory.\n' + `Create a new cluster from ${path}? [y/N] `;
+    'Never restart another server of the old cluster with its old data directory.\n' +
+    `Create a new cluster from ${path}? [y/N] `;
   const answer = await terminal.question(question).finally(() => terminal.close());
-  if (!/^y(es)?$/i.test(answer.trim())) throw new StartupError('recovery cancelled; nothing was changed');
+  if (!/^y(es)?$/i.test(answer.trim()))
+    throw new StartupError('recovery cancelled; nothing was changed');
 }
 
 function contentOf(

@@ -125,7 +125,8 @@ function demandContent(
   const isEmpty = contents.every(([machine, name]) => figureIn(figures, machine, name) === 0);
   if (isEmpty && lastSeq < firstSeq) {
     throw new StartupError(
-      `${path} contains no keys, jobs or journal entries: there is nothing to restore; ` + 'start the servers with empty directories instead',
+      `${path} contains no keys, jobs or journal entries: there is nothing to restore; ` +
+        'start the servers with empty directories instead',
     );
   }
 }

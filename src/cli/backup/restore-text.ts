@@ -55,7 +55,8 @@ function readCommands(path: string): Transaction[] {
       if (line.trim() === '') return [];
       if (line.startsWith(`${snapshotWord} `)) {
         throw new StartupError(
-          `line ${place + 1} of ${path} marks entries that arrived in a snapshot and are ` + 'not in the file; use the logs.txt of another server, or a backup',
+          `line ${place + 1} of ${path} marks entries that arrived in a snapshot and are ` +
+            'not in the file; use the logs.txt of another server, or a backup',
         );
       }
       try {

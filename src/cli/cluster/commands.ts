@@ -13,7 +13,9 @@ export function addClusterCommands(program: Command): void {
     .action(async (to: string | undefined, options) => {
       const { commandTimeoutMs, withClient } = await import('../support/with-client.ts');
       await withClient(options, async client => {
-        process.stdout.write(`${await client.transferLeadership(to, commandTimeoutMs)} is the leader\n`);
+        process.stdout.write(
+          `${await client.transferLeadership(to, commandTimeoutMs)} is the leader\n`,
+        );
       });
     });
 
@@ -33,7 +35,9 @@ export function addClusterCommands(program: Command): void {
 }
 
 function addMemberCommands(program: Command): void {
-  const member = program.command('member').description('list, add, remove and replace cluster members');
+  const member = program
+    .command('member')
+    .description('list, add, remove and replace cluster members');
   member
     .command('list')
     .description('list members and pending membership changes')

@@ -25,7 +25,8 @@ export function importConfiguration(
     writeFileSync(path, `${JSON.stringify(joined, null, 2)}\n`, { flag: 'wx' });
   } catch (error) {
     const { code } = error as NodeJS.ErrnoException;
-    const reason = code === 'EEXIST' ? 'the file already exists' : `the file cannot be written (${code})`;
+    const reason =
+      code === 'EEXIST' ? 'the file already exists' : `the file cannot be written (${code})`;
     throw new StartupError(`${path}: ${reason}; choose another path with --config FILE`);
   }
   const names = Object.keys(joined.nodes);

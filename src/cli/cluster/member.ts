@@ -65,7 +65,8 @@ export async function replaceMember(
   const { with: other, address } = options;
   if (address !== undefined && other === undefined) {
     throw new StartupError(
-      '--address requires --with NAME; to change the address of a member, use ' + `"gossip-raft member add ${name} ${address}"`,
+      '--address requires --with NAME; to change the address of a member, use ' +
+        `"gossip-raft member add ${name} ${address}"`,
     );
   }
   if (other === name) {
@@ -79,7 +80,8 @@ export async function replaceMember(
     }
     if (options.force !== true && (await client.stillHolds(member))) {
       throw new StartupError(
-        `${name} is still running with the data directory that would be abandoned; stop ` + `${name} first, or pass --force`,
+        `${name} is still running with the data directory that would be abandoned; stop ` +
+          `${name} first, or pass --force`,
       );
     }
     const { id, directoryId } = member;
@@ -134,7 +136,8 @@ async function showProgress(client: ClusterClient, patienceSeconds: number): Pro
     if (performance.now() - movedAtMs > 1000 * patienceSeconds) {
       const state = changes.join(', ') || 'there is no leader';
       throw new StartupError(
-        `no progress for ${patienceSeconds} s: ${state}; the change is still pending, ` + 'check it with "gossip-raft member list"',
+        `no progress for ${patienceSeconds} s: ${state}; the change is still pending, ` +
+          'check it with "gossip-raft member list"',
       );
     }
     await wait(pollMs);

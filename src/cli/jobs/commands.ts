@@ -7,7 +7,7 @@ const seconds = (flag: string, description: string): Option =>
 
 /** Registers `job`, `queue`, `schedule` and `worker`. */
 export function addJobCommands(program: Command): void {
-  addJob(program.command('job').description('add, inspect and manage jobs'));
+  addJobSubcommands(program.command('job').description('add, inspect and manage jobs'));
   addQueue(program.command('queue').description('list, pause and configure job queues'));
   addSchedule(program.command('schedule').description('manage schedules for recurring jobs'));
   program
@@ -29,7 +29,7 @@ export function addJobCommands(program: Command): void {
     });
 }
 
-function addJob(job: Command): void {
+function addJobSubcommands(job: Command): void {
   job
     .command('add')
     .description('add a job and print its ID')
@@ -40,14 +40,18 @@ function addJob(job: Command): void {
     .option('--group <group>', 'fairness group; groups are served round-robin')
     .option('--after <ids...>', 'IDs of jobs that must complete first')
     .addOption(
-      new Option('--priority <number>', '0 to 1000, higher runs first (default: the queue setting)').argParser(
-        wholeNumber(0, 1000),
-      ),
+      new Option(
+        '--priority <number>',
+        '0 to 1000, higher runs first (default: the queue setting, or 500)',
+      ).argParser(wholeNumber(0, 1000)),
     )
     .addOption(seconds('--delay', 'delay before the job becomes ready (default: 0)'))
     .option('--at <date>', 'time when the job becomes ready, such as 2030-01-31T08:00:00Z')
     .addOption(
-      new Option('--attempts <count>', 'maximum attempts, including the first (default: the queue setting, or 3)').argParser(wholeNumber(1, 1000)),
+      new Option(
+        '--attempts <count>',
+        'maximum attempts, including the first (default: the queue setting, or 3)',
+      ).argParser(wholeNumber(1, 1000)),
     )
     .addOption(seconds('--timeout', 'time limit per attempt (default: the queue setting, or none)'))
     .option('-w, --wait', 'wait until the job finishes, then print it as JSON')

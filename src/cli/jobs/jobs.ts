@@ -102,7 +102,9 @@ type ListOptions = Options & {
 export const listJobs = ({ queue, state, type, worker, ...options }: ListOptions): Promise<void> =>
   withClient(options, async client => {
     if (state !== undefined && !(jobStates as readonly string[]).includes(state)) {
-      throw new StartupError(`unknown job state "${state}"; expected one of ${jobStates.join(', ')}`);
+      throw new StartupError(
+        `unknown job state "${state}"; expected one of ${jobStates.join(', ')}`,
+      );
     }
     const asked = { queue, state: state as JobState | undefined, type, worker, limit: pageLimit };
     for (let from: JobPlace | undefined = { line: 0, place: 0 }; from !== undefined; ) {

@@ -6,7 +6,10 @@ export function addKvCommands(program: Command): void {
   program
     .command('kv')
     .description('read and write keys; "kv HELP" lists the commands')
-    .argument('[words...]', 'command, such as SET greeting "hello world" (default: open a prompt)')
+    .argument(
+      '[command...]',
+      'command, such as SET greeting "hello world" (default: open a prompt)',
+    )
     // Each kv command parses its own flags, so that they also work at the prompt.
     .allowUnknownOption()
     .addOption(configOption())
@@ -44,11 +47,7 @@ function addLeaseCommands(program: Command): void {
   lease
     .command('grant')
     .description('grant a lease and print its ID')
-    .argument(
-      '<seconds>',
-      'time to live (TTL) in seconds',
-      wholeNumber(1, 31_536_000),
-    )
+    .argument('<seconds>', 'time to live (TTL) in seconds', wholeNumber(1, 31_536_000))
     .addOption(configOption())
     .action(async (seconds: number, options) => {
       const { grantLease } = await import('./lease.ts');

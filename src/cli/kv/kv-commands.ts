@@ -96,7 +96,8 @@ const kvCommands: Readonly<Record<string, KvCommand>> = {
     async run(keys, [key], flags) {
       const range = choiceOf(flags);
       if (key !== undefined) {
-        if (Object.keys(flags).length > 0) throw new WrongUsage('DEL takes a key or a range, not both');
+        if (Object.keys(flags).length > 0)
+          throw new WrongUsage('DEL takes a key or a range, not both');
         return (await keys.delete(key)) ? '1' : '0';
       }
       const isWhole = range.start !== undefined && range.end !== undefined;
@@ -126,7 +127,8 @@ const kvCommands: Readonly<Record<string, KvCommand>> = {
     words: { min: 1, max: 2 },
     flags: {},
     async run(keys, [key = '', by = '1']) {
-      if (!/^-?\d{1,15}$/.test(by)) throw new WrongUsage('the INCR amount must be an integer of at most 15 digits');
+      if (!/^-?\d{1,15}$/.test(by))
+        throw new WrongUsage('the INCR amount must be an integer of at most 15 digits');
       return await keys.add(key, Number(by));
     },
   }),
@@ -136,7 +138,8 @@ const kvCommands: Readonly<Record<string, KvCommand>> = {
     words: { min: 1, max: 1 },
     flags: {},
     async run(keys, [revision = '']) {
-      if (!/^[1-9]\d{0,14}$/.test(revision)) throw new WrongUsage('the COMPACT revision must be a positive integer');
+      if (!/^[1-9]\d{0,14}$/.test(revision))
+        throw new WrongUsage('the COMPACT revision must be a positive integer');
       return String(await keys.compact(Number(revision)));
     },
   }),

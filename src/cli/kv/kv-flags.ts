@@ -61,7 +61,8 @@ function kindOf(name: string, kinds: FlagKinds): FlagKind {
   const kind = Object.hasOwn(kinds, name) ? kinds[name] : undefined;
   if (kind !== undefined) return kind;
   const names = Object.keys(kinds);
-  const known = names.length === 0 ? '' : `; expected one of ${names.map(one => `--${one}`).join(', ')}`;
+  const known =
+    names.length === 0 ? '' : `; expected one of ${names.map(one => `--${one}`).join(', ')}`;
   throw new WrongUsage(`unknown flag --${name}${known}${suggestion(name, names)}`);
 }
 

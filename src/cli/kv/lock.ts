@@ -31,7 +31,9 @@ export const lock = (name: string, words: readonly string[], options: LockOption
     const ttlMs = msPerSecond * options.ttl;
     const held = await acquire(client, name, { ttlMs, waitMs: msPerSecond * options.wait });
     if (held === undefined) {
-      throw new StartupError(`lock ${name} is held by another client; try again later or use --wait`);
+      throw new StartupError(
+        `lock ${name} is held by another client; try again later or use --wait`,
+      );
     }
     try {
       process.exitCode = await runHolding(client, { ...held, ttlMs }, name, words);

@@ -38,7 +38,9 @@ const now = (): number => Number(process.hrtime.bigint()) / nanosecondsPerMs;
  */
 export async function runAgent(name: string): Promise<void> {
   if (process.send === undefined) {
-    throw new StartupError('the agent cannot be run directly; start its server with: gossip-raft server NAME');
+    throw new StartupError(
+      'the agent cannot be run directly; start its server with: gossip-raft server NAME',
+    );
   }
   // Register this before any await, so that an early exit of the server is not missed.
   let hasServer = true;
@@ -52,7 +54,7 @@ export async function runAgent(name: string): Promise<void> {
   stopOnSignal(async () => (await starting).close(), { outlivesParent: true });
   const { agent } = await starting;
   const greet = (): void => {
-    if (hasServer) process.send?.('well', undefined, undefined, () => undefined);
+    if (hasServer) process.send?.('heartbeat', undefined, undefined, () => undefined);
   };
   greet();
   setInterval(greet, helloEveryMs).unref();

@@ -27,7 +27,8 @@ export async function chooseConfiguration(
   } catch (error) {
     const { code } = error as NodeJS.ErrnoException;
     throw new StartupError(
-      `the configuration ${path} cannot be written (${code}); pass --config FILE, or run ` + 'from a writable directory',
+      `the configuration ${path} cannot be written (${code}); pass --config FILE, or run ` +
+        'from a writable directory',
     );
   }
   say(`created ${path} with ${serverCount} servers on this machine`);

@@ -32,11 +32,7 @@ function addServerCommand(program: Command): void {
     .addOption(recordsOption())
     .addOption(unlistedAddressOption())
     .option('--sqlite', 'mirror the log, jobs and queues to raft.db (SQLite) in the data directory')
-    .option(
-      '--http <port>',
-      'also serve the HTTP API on this port (default: off)',
-      portNumber,
-    )
+    .option('--http <port>', 'also serve the HTTP API on this port (default: off)', portNumber)
     .addOption(hostOption())
     .addOption(allowedHostsOption())
     .action(async (name: string | undefined, options) => {

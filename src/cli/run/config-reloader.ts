@@ -58,7 +58,8 @@ function ignoredSentence(
     ? `; the server will then reject its data directory, which belongs to "${before.clusterName}"`
     : '';
   return (
-    `the configuration file changed ${fields.join(', ')}, which takes effect after a ` + `restart${name}`
+    `the configuration file changed ${fields.join(', ')}, which takes effect after a ` +
+    `restart${name}`
   );
 }
 
@@ -101,7 +102,11 @@ export class FileFollower {
     this.#unwatch = watchConfiguration(configuration.path, {
       changed: changed => this.#changed(changed),
       invalid: sentence => {
-        this.#sayOnce('invalid', 'warn', `${sentence}; the membership is unchanged until the file is fixed`);
+        this.#sayOnce(
+          'invalid',
+          'warn',
+          `${sentence}; the membership is unchanged until the file is fixed`,
+        );
       },
     });
     this.#goOn();
@@ -149,7 +154,10 @@ export class FileFollower {
     const directory = new ServerDirectory(this.#started.clusterName, this.#server.addresses());
     try {
       await changeMembers(new ServerCalls(directory), changes, attemptMs);
-      this.#server.say('info', `the cluster accepted a membership change from the configuration file: ${text}`);
+      this.#server.say(
+        'info',
+        `the cluster accepted a membership change from the configuration file: ${text}`,
+      );
       return undefined;
     } catch (error) {
       if (!(error instanceof ClusterError)) throw error;

@@ -73,7 +73,8 @@ async function demandNothingEnds(
   const missing = known.filter(service => !named.includes(service));
   if (missing.length === 0) return;
   const detail =
-    `the document may be incomplete and would remove ${missing.join(', ')} from ${name}; ` + 'to end it, half-close the connection or send the line "..."';
+    `the document may be incomplete and would remove ${missing.join(', ')} from ${name}; ` +
+    'to end it, half-close the connection or send the line "..."';
   throw new RequestProblem('aborted', detail, '');
 }
 

@@ -95,8 +95,8 @@ export class LocalServers {
     server.child = child;
     this.#servers.set(name, server);
     child.on('message', ({ type }: FromServer) => {
-      if (type === 'serves') server.serves = true;
-      if (type === 'isRemoved') server.isRemoved = true;
+      if (type === 'listening') server.serves = true;
+      if (type === 'removed') server.isRemoved = true;
     });
     child.once('exit', (code, signal) => this.#ended(name, server, code, signal));
     // Handles spawn failures, such as hitting the process limit. A started child emits 'exit'.
@@ -176,10 +176,10 @@ const hasEnded = ({ exitCode, signalCode }: ChildProcess): boolean =>
 
 /** Announces the cluster shutdown. Resolves when the server acknowledges, exits or times out. */
 async function silence(child: ChildProcess): Promise<void> {
-  const word: ToServer = { type: 'everybodyStops' };
+  const word: ToServer = { type: 'clusterShutdown' };
   const silent = new Promise<void>(resolve => {
     child.on('message', ({ type }: FromServer) => {
-      if (type === 'isSilent') resolve();
+      if (type === 'readyToStop') resolve();
     });
     child.once('exit', () => resolve());
     child.send(word, error => {

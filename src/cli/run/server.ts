@@ -71,13 +71,14 @@ export async function serve(options: ServeOptions): Promise<void> {
     // The disk may have failed, so exit without writing or acknowledging anything more.
     onFatal: () => process.exit(1),
     onRemoved: () => {
-      tellParent('isRemoved');
+      tellParent('removed');
       // The removal can arrive before startup has finished.
       starting.then(() => stop()).then(() => process.exit(0), fail);
     },
   });
   const server = await starting;
-  if (troubles !== undefined) server.say('warn', `fault injection is enabled: ${sentenceOf(troubles)}`);
+  if (troubles !== undefined)
+    server.say('warn', `fault injection is enabled: ${sentenceOf(troubles)}`);
   // The embedded gateway reaches this server over the network, like a standalone gateway.
   let gateway: RunningGateway | undefined;
   const agent =
@@ -102,5 +103,5 @@ export async function serve(options: ServeOptions): Promise<void> {
     follower.stop();
     return stop();
   });
-  tellParent('serves');
+  tellParent('listening');
 }

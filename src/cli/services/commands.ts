@@ -17,7 +17,9 @@ export function addServiceCommands(program: Command): void {
   const service = program.command('service').description('inspect and manage deployed services');
   addServiceViews(service);
   addServiceChanges(service);
-  addNode(program.command('node').description('list, cordon and drain the servers that run services'));
+  addNode(
+    program.command('node').description('list, cordon and drain the servers that run services'),
+  );
 }
 
 function addServiceViews(service: Command): void {
@@ -29,7 +31,7 @@ function addServiceViews(service: Command): void {
   service
     .command('show')
     .description('show the instances and recent placement decisions of a deployment')
-    .argument('<deployment>')
+    .argument('<deployment>', 'deployment name')
     .addOption(configOption())
     .action(async (name: string, options) =>
       (await import('./services.ts')).showService(name, options),
@@ -37,11 +39,16 @@ function addServiceViews(service: Command): void {
   service
     .command('logs')
     .description('print the logs of a deployment, including those of stopped instances')
-    .argument('<deployment>')
-    .argument('[service]')
+    .argument('<deployment>', 'deployment name')
+    .argument('[service]', 'service name (default: all services)')
     .option('-i, --instance <name>', 'show only this instance')
     .option('-f, --follow', 'keep streaming new output')
-    .option('-n, --tail <lines>', 'number of recent lines per instance', wholeNumber(0, 10_000), 100)
+    .option(
+      '-n, --tail <lines>',
+      'number of recent lines per instance',
+      wholeNumber(0, 10_000),
+      100,
+    )
     .addOption(configOption())
     .action(async (name: string, one: string | undefined, options) =>
       (await import('./services.ts')).showLogs(name, one, options),
@@ -52,8 +59,8 @@ function addServiceChanges(service: Command): void {
   service
     .command('scale')
     .description('set the number of replicas of a service')
-    .argument('<deployment>')
-    .argument('<service>')
+    .argument('<deployment>', 'deployment name')
+    .argument('<service>', 'service name')
     .argument('<replicas>', 'number of replicas, 0 to 1000', wholeNumber(0, 1000))
     .addOption(configOption())
     .action(async (name: string, one: string, replicas: number, options) => {
@@ -72,8 +79,8 @@ function addServiceChanges(service: Command): void {
   service
     .command('restart')
     .description('restart the instances of a deployment or service one at a time')
-    .argument('<deployment>')
-    .argument('[service]')
+    .argument('<deployment>', 'deployment name')
+    .argument('[service]', 'service name (default: all services)')
     .addOption(configOption())
     .action(async (name: string, one: string | undefined, options) =>
       (await import('./services.ts')).restartServices(name, one, options),
@@ -81,7 +88,7 @@ function addServiceChanges(service: Command): void {
   service
     .command('remove')
     .description('stop and remove all services of a deployment')
-    .argument('<deployment>')
+    .argument('<deployment>', 'deployment name')
     .addOption(configOption())
     .action(async (name: string, options) =>
       (await import('./services.ts')).removeServices(name, options),
@@ -104,7 +111,7 @@ function addNode(node: Command): void {
     node
       .command(word)
       .description(description)
-      .argument('<server>')
+      .argument('<server>', 'server name')
       .addOption(configOption())
       .action(async (name: string, options) =>
         (await import('./services.ts')).markNode(name, as, options),

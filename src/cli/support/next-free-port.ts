@@ -8,5 +8,7 @@ export async function nextFreePort(host: string, first: number): Promise<number>
   for (let port = first; port < first + triesMax && port <= 65_535; port += 1) {
     if ((await listenProblem({ host, port })) === undefined) return port;
   }
-  throw new StartupError(`no free port found on ${host} starting at ${first}; choose one with --port`);
+  throw new StartupError(
+    `no free port found on ${host} starting at ${first}; choose one with --port`,
+  );
 }

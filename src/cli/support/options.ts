@@ -15,7 +15,10 @@ export const configOption = (): Option =>
     .argParser(nonEmpty)
     .default('cluster-configuration.json');
 export const dataOption = (): Option =>
-  new Option('-d, --data-dir <dir>', 'parent of the per-server data directories; overrides the configured dataDirectory')
+  new Option(
+    '-d, --data-dir <dir>',
+    'parent of the per-server data directories; overrides the configured dataDirectory',
+  )
     .env('GOSSIP_RAFT_DATA_DIR')
     .argParser(nonEmpty);
 export const formatOption = (): Option =>
@@ -35,18 +38,34 @@ export const unlistedAddressOption = (): Option =>
     .argParser(parseAddressArgument)
     .hideHelp();
 export const allowedHostsOption = (): Option =>
-  new Option('--allowed-hosts <name...>', 'Host header names to accept besides localhost and IP addresses');
+  new Option(
+    '--allowed-hosts <name...>',
+    'Host header names to accept besides localhost and IP addresses',
+  );
 
 /** Flags that override an environment variable, as [flag, variable, help]. */
 const settingFlags = [
   [
     '--rpc-port <port>',
     'RPC_PORT',
-    'gRPC port of the first server on each host, counting up for the others; overrides the ' + 'configured ports',
+    'gRPC port of the first server on each host, counting up for the others; overrides the ' +
+      'configured ports',
   ],
-  ['--gateway-port <port>', 'GATEWAY_PORT', 'TCP port that accepts compose files, 9093 by default; enables services'],
-  ['--log-path <path>', 'LOG_PATH', 'file or directory for a JSON log of service placement decisions'],
-  ['--net-iface <address>', 'NET_IFACE', 'address or network interface to listen on and announce; overrides the configured host'],
+  [
+    '--gateway-port <port>',
+    'GATEWAY_PORT',
+    'TCP port that accepts compose files, 9093 by default; enables services',
+  ],
+  [
+    '--log-path <path>',
+    'LOG_PATH',
+    'file or directory for a JSON log of service placement decisions',
+  ],
+  [
+    '--net-iface <address>',
+    'NET_IFACE',
+    'address or network interface to listen on and announce; overrides the configured host',
+  ],
   [
     '--workloads',
     'GOSSIP_RAFT_WORKLOADS',
@@ -77,7 +96,8 @@ export const wholeNumber =
   (text: string): number => {
     const number = /^\d+$/.test(text) ? Number(text) : Number.NaN;
     if (number >= least && number <= most) return number;
-    const limits = most === Number.MAX_SAFE_INTEGER ? `of at least ${least}` : `from ${least} to ${most}`;
+    const limits =
+      most === Number.MAX_SAFE_INTEGER ? `of at least ${least}` : `from ${least} to ${most}`;
     throw new InvalidArgumentError(`Expected an integer ${limits}.`);
   };
 

@@ -1,14 +1,14 @@
 /* IPC messages between `gossip-raft dev` and the server processes it starts. */
 
 /** Announces that all local servers are about to stop. The server replies `readyToStop`. */
-export type ToServer = { readonly type: 'everybodyStops' };
+export type ToServer = { readonly type: 'clusterShutdown' };
 export type FromServer = {
   readonly type:
-    | 'serves'
+    | 'listening'
     /** The server is prepared for its peers to stop. */
-    | 'isSilent'
+    | 'readyToStop'
     /** The server was removed from the cluster and is exiting. */
-    | 'isRemoved';
+    | 'removed';
 };
 
 /** Sends a message to the parent process. Does nothing without an IPC channel. */
@@ -20,9 +20,9 @@ export function tellParent(type: FromServer['type']): void {
 /** Calls `prepare` when the parent announces a cluster shutdown or disconnects. */
 export function onEverybodyStops(prepare: () => void): void {
   process.on('message', message => {
-    if ((message as Partial<ToServer> | null)?.type !== 'everybodyStops') return;
+    if ((message as Partial<ToServer> | null)?.type !== 'clusterShutdown') return;
     prepare();
-    tellParent('isSilent');
+    tellParent('readyToStop');
   });
   process.once('disconnect', prepare);
 }

@@ -38,7 +38,9 @@ export async function bench(options: Options): Promise<void> {
       ? `${entries} entries per put: ${rate} puts/s, ${Math.round(perSecond * entries)} entries/s`
       : `${read} reads: ${rate} reads/s`;
   process.stdout.write(
-    `${clients} clients, ${work}; ` + `latency in ms: median ${ms(histogram.percentile(50))}, ` + `p99 ${ms(histogram.percentile(99))}, max ${ms(histogram.max)}\n`,
+    `${clients} clients, ${work}; ` +
+      `latency in ms: median ${ms(histogram.percentile(50))}, ` +
+      `p99 ${ms(histogram.percentile(99))}, max ${ms(histogram.max)}\n`,
   );
 }
 

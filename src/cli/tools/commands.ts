@@ -37,14 +37,17 @@ export function addToolCommands(program: Command): void {
     .option('--clients <count>', 'number of concurrent requests', wholeNumber(1, 10_000), 1)
     .option('--entries <count>', 'journal entries per write request', wholeNumber(1, 100_000), 1)
     .addOption(
-      new Option('--read <consistency>', 'measure reads at this consistency level instead of writes').choices([
-        'lease',
-        'quorum',
-        'bounded',
-        'local',
-      ]),
+      new Option(
+        '--read <consistency>',
+        'measure reads at this consistency level instead of writes',
+      ).choices(['lease', 'quorum', 'bounded', 'local']),
     )
-    .option('--seconds <count>', 'duration of the measurement in seconds', wholeNumber(1, 86_400), 10)
+    .option(
+      '--seconds <count>',
+      'duration of the measurement in seconds',
+      wholeNumber(1, 86_400),
+      10,
+    )
     .option('--warmup <seconds>', 'warm-up time before the measurement', wholeNumber(0, 86_400), 2)
     .action(async options => {
       const { bench } = await import('./bench.ts');

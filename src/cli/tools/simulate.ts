@@ -8,7 +8,7 @@ const print = (text: string): void => {
   process.stdout.write(`${text}\n`);
 };
 
-/** `gossip-raft simulate`: many seeds with a summary, or one seed with all that happens in it. */
+/** `gossip-raft simulate`: runs many seeds and prints a summary, or one seed with a full trace. */
 export function simulate(options: {
   readonly seeds: number;
   readonly from: number;
@@ -45,7 +45,7 @@ function printSummary(totals: SimulationTotals, seconds: number): void {
   print(
     `${totals.committed.toLocaleString('en')} entries committed, ` +
       `${totals.acked.toLocaleString('en')} batches acknowledged, ` +
-      `${totals.keyOperations.toLocaleString('en')} reads and writes of keys judged, ` +
+      `${totals.keyOperations.toLocaleString('en')} key reads and writes checked, ` +
       `${Math.round(totals.virtualMs / 60_000).toLocaleString('en')} minutes of cluster time`,
   );
   print(
@@ -60,9 +60,9 @@ async function printFailure(seed: number, violation: string): Promise<void> {
   print(pc.red(`\nseed ${seed}: ${violation}`));
   const { options, plan, planned, violation: shrunk } = await shrink(seed, violation);
   print(`options ${JSON.stringify(options)}`);
-  print(`${plan.length} of ${planned} faults are enough (${shrunk}):`);
+  print(`${plan.length} of ${planned} faults reproduce the failure (${shrunk}):`);
   for (const fault of plan) print(`  ${JSON.stringify(fault)}`);
-  print(`again with everything that happens: npm run simulate -- --seed ${seed}`);
+  print(`replay with a full trace: npm run simulate -- --seed ${seed}`);
   process.exitCode = 1;
 }
 

@@ -8,7 +8,7 @@ import type { LogIndex, Term } from '../../../src/common/types.ts';
 import { countMax } from '../../../src/common/types.ts';
 import { createReplicatedState } from '../../../src/machines/runtime/replicated-state.ts';
 
-test('a cluster that has been restored so often that its servers would refuse each other is not made', async t => {
+test('restoring fails and creates no directory when log indexes would overflow', async t => {
   const root = mkdtempSync(join(tmpdir(), 'gossip-raft-restored-'));
   t.teardown(() => rmSync(root, { recursive: true }));
   const make = (name: string, index: number) =>

@@ -24,14 +24,14 @@ import { openServerStorage } from '../../../src/storage/server-storage.ts';
 import { alone, append, only } from '../../fixtures/commands.ts';
 import { until } from '../../fixtures/until.ts';
 
-/* Goal: whatever is damaged, nothing wrong is read, what is missing is said, nothing is changed. */
+/* Inspecting a corrupt directory must return no wrong data, report losses and modify nothing. */
 
 const owner = { clusterName: 'test', nodeId: 'n0' };
 const term = 1 as Term;
 const objectCount = 26;
 const objectAt = (seq: number): string => `{"a":${seq}}`;
 
-/** Six objects in the archive, and twenty in the log behind the snapshot. */
+/** Creates a data directory with 6 archived journal entries and 20 more in the log. */
 async function fill(dataDirectory: string): Promise<void> {
   const state = createReplicatedState();
   state.appliedIndex = 7;
@@ -74,22 +74,26 @@ async function fill(dataDirectory: string): Promise<void> {
     const payload = encodeCommand(command);
     const entry: Entry = { index, term, wallMs: 1 as WallMs, kind: 'command', payload };
     log.append([entry], 0);
-    // A group of its own each: so there are several files.
-    await until('it is durable', () => durableIndex === index);
+    // Persist each entry separately, so that the log spans several segments.
+    await until('the entry is durable', () => durableIndex === index);
   }
   await close();
 }
 
-type Found = { readonly count: number; readonly wrong: readonly string[]; readonly says: number };
+type Found = {
+  readonly count: number;
+  readonly wrong: readonly string[];
+  readonly reported: number;
+};
 
 async function read(directory: string): Promise<Found> {
   const survey = await surveyDirectory(directory);
   let count = 0;
-  let says = survey.problems.length;
+  let reported = survey.problems.length;
   const wrong: string[] = [];
   for await (const found of objectsOf(survey)) {
     if (found.type === 'gap') {
-      says += 1;
+      reported += 1;
       continue;
     }
     for (const [place, object] of splitJsonArray(found.batch.data).entries()) {
@@ -99,7 +103,7 @@ async function read(directory: string): Promise<Found> {
       count += 1;
     }
   }
-  return { count, wrong, says };
+  return { count, wrong, reported };
 }
 
 const hashOf = (bytes: Buffer): string => createHash('sha256').update(bytes).digest('hex');
@@ -108,12 +112,12 @@ const contentOf = (directory: string): Map<string, string> =>
 
 function* damagesOf(path: string): Generator<readonly [string, () => void]> {
   const whole = readFileSync(path);
-  // Behind what was written, a file of the log is filled with zeros.
+  // Log segments are padded with zeros after the last record.
   const used = whole.findLastIndex(byte => byte !== 0) + 1;
   yield ['gone', () => rmSync(path)];
   for (const part of [0, 0.3, 0.6, 0.9]) {
     const place = Math.floor(part * used);
-    yield [`cut at ${place}`, () => truncateSync(path, place)];
+    yield [`truncated at ${place}`, () => truncateSync(path, place)];
     const flipped = Buffer.from(whole);
     flipped[place] = (flipped[place] ?? 0) ^ 4;
     yield [`flipped at ${place}`, () => writeFileSync(path, flipped)];
@@ -123,12 +127,12 @@ function* damagesOf(path: string): Generator<readonly [string, () => void]> {
   }
 }
 
-test('a damaged directory is read as far as it reaches, and what is missing is said', async t => {
+test('inspecting a corrupt data directory returns the readable entries and reports the rest', async t => {
   const root = mkdtempSync(join(tmpdir(), 'gossip-raft-survey-'));
   t.teardown(() => rmSync(root, { recursive: true, force: true }));
   const whole = join(root, 'whole');
   await fill(whole);
-  t.deepEqual(await read(whole), { count: objectCount, wrong: [], says: 0 });
+  t.deepEqual(await read(whole), { count: objectCount, wrong: [], reported: 0 });
   const names = readdirSync(whole);
   t.true(names.filter(name => name.endsWith('.wal')).length > 2, names.join());
   let damages = 0;
@@ -138,10 +142,13 @@ test('a damaged directory is read as far as it reaches, and what is missing is s
       cpSync(whole, copy, { recursive: true });
       for (const [other, harm] of damagesOf(join(copy, name))) if (other === what) harm();
       const before = contentOf(copy);
-      const { count, wrong, says } = await read(copy);
+      const { count, wrong, reported } = await read(copy);
       t.deepEqual(wrong, [], `${name} ${what}`);
-      t.true(count === objectCount || says > 0, `${name} ${what}: ${count} objects, silently`);
-      t.deepEqual(contentOf(copy), before, `${name} ${what}: something was changed`);
+      t.true(
+        count === objectCount || reported > 0,
+        `${name} ${what}: unreported loss, read ${count}`,
+      );
+      t.deepEqual(contentOf(copy), before, `${name} ${what}: the directory was modified`);
       rmSync(copy, { recursive: true });
       damages += 1;
     }

@@ -2,7 +2,7 @@ import test from 'ava';
 import { LocalServers } from '../../../src/cli/run/local-servers.ts';
 import { until } from '../../fixtures/until.ts';
 
-test('a server that the machine cannot start is named and tried again, and ends nobody else', async t => {
+test('LocalServers logs a spawn failure and schedules a restart', async t => {
   const { execPath } = process;
   t.teardown(() => {
     process.execPath = execPath;
@@ -14,10 +14,12 @@ test('a server that the machine cannot start is named and tried again, and ends 
     dataDir: undefined,
     logFormat: 'text',
     say: (_, text) => said.push(text),
-    onNoneLeft: () => t.fail('it will be tried again'),
+    onNoneLeft: () => t.fail('expected a restart to be scheduled'),
   });
   servers.want(['n1']);
-  await until('it is said', () => said.length > 0);
+  await until('the failure is logged', () => said.length > 0);
   await servers.stop();
-  t.deepEqual(said, ['n1 cannot be started (ENOENT): 0 of 1 serve; it is started again in 3 s']);
+  t.deepEqual(said, [
+    'n1 cannot be started (ENOENT): 0 of 1 servers running; restarting it in 3 s',
+  ]);
 });

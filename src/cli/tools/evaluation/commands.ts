@@ -19,21 +19,22 @@ const bytes = (flag: string, text: string, usual: number): Option =>
 
 const withCommon = (command: Command): Command =>
   command
-    .addOption(number('--servers', 'of each cluster', [1, 3, 99]))
-    .addOption(number('--clients', 'messages under way at a time', [1, 32, 10_000]))
+    .addOption(number('--servers', 'servers per cluster', [1, 3, 99]))
+    .addOption(number('--clients', 'number of concurrent submissions', [1, 32, 10_000]))
     .addOption(
-      new Option('--rate <count>', 'messages a second instead, whatever comes of them').argParser(
-        wholeNumber(1, 1_000_000),
-      ),
+      new Option(
+        '--rate <count>',
+        'submit this many jobs per second instead of using --clients',
+      ).argParser(wholeNumber(1, 1_000_000)),
     )
-    .addOption(number('--workers', 'with 10 messages at a time each', [1, 4, 1000]))
-    .option('--results <folder>', 'where the report is made', 'results');
+    .addOption(number('--workers', 'number of workers, each running 10 jobs at once', [1, 4, 1000]))
+    .option('--results <dir>', 'directory for the report', 'results');
 
-/** `gossip-raft evaluate`: two scenarios or more, side by side, each with servers of its own. */
+/** Registers `evaluate`. Each subcommand compares scenarios, using a fresh cluster for each. */
 export function addEvaluateCommands(program: Command): void {
   const evaluate = program
     .command('evaluate')
-    .description('measure servers of its own, and look for what is lost, doubled or made up');
+    .description('benchmark temporary local clusters and check for lost or duplicated work');
   const run = async (title: string, options: Common, trials: readonly Trial[]): Promise<void> => {
     const { evaluate } = await import('./evaluate.ts');
     await evaluate({ title, trials, servers: options.servers, results: options.results });
@@ -42,34 +43,36 @@ export function addEvaluateCommands(program: Command): void {
     ...{ messages, payloadBytes: size, clients, workers, rate },
   });
 
-  withCommon(evaluate.command('counts').description('few messages against many'))
-    .addOption(number('--small', 'messages of the one', [1, 200, 10_000_000]))
-    .addOption(number('--large', 'messages of the other', [1, 20_000, 10_000_000]))
-    .addOption(bytes('--payload', 'bytes of each', 256))
+  withCommon(evaluate.command('counts').description('compare a small and a large number of jobs'))
+    .addOption(number('--small', 'number of jobs in the small trial', [1, 200, 10_000_000]))
+    .addOption(number('--large', 'number of jobs in the large trial', [1, 20_000, 10_000_000]))
+    .addOption(bytes('--payload', 'payload size in bytes', 256))
     .action(({ small, large, payload, ...options }) =>
-      run('Few messages, and many', options, [
+      run('Small and large message counts', options, [
         { name: `${small} messages`, load: loadOf(options, small, payload) },
         { name: `${large} messages`, load: loadOf(options, large, payload) },
       ]),
     );
 
-  withCommon(evaluate.command('payload').description('small messages against big ones'))
-    .addOption(bytes('--small', 'bytes of the one', 16))
-    .addOption(bytes('--large', 'bytes of the other', 64 * 1024))
-    .addOption(number('--messages', 'of each', [1, 2000, 10_000_000]))
+  withCommon(evaluate.command('payload').description('compare small and large payloads'))
+    .addOption(bytes('--small', 'small payload size in bytes', 16))
+    .addOption(bytes('--large', 'large payload size in bytes', 64 * 1024))
+    .addOption(number('--messages', 'number of jobs per trial', [1, 2000, 10_000_000]))
     .action(({ small, large, messages, ...options }) =>
-      run('Small messages, and big ones', options, [
+      run('Small and large payloads', options, [
         { name: `${small} bytes`, load: loadOf(options, messages, small) },
         { name: `${large} bytes`, load: loadOf(options, messages, large) },
       ]),
     );
 
-  withCommon(evaluate.command('faults').description('quiet times against lossy links and deaths'))
-    .addOption(number('--messages', 'of each', [1, 5000, 10_000_000]))
-    .addOption(bytes('--payload', 'bytes of each', 256))
+  withCommon(
+    evaluate.command('faults').description('compare runs with and without injected faults'),
+  )
+    .addOption(number('--messages', 'number of jobs per trial', [1, 5000, 10_000_000]))
+    .addOption(bytes('--payload', 'payload size in bytes', 256))
     .action(({ messages, payload, ...options }) => {
       const load = loadOf(options, messages, payload);
-      return run('Quiet times, and others', options, [
+      return run('With and without injected faults', options, [
         { name: 'quiet', load },
         { name: 'lossy links', load, environment: { RAFT_UNRELIABLE_RPC: '1' } },
         { name: 'forced elections', load, environment: { RAFT_FORCE_MORE_REELECTION: '1' } },
@@ -87,19 +90,19 @@ const counts =
 function addOrchestration(evaluate: Command): void {
   evaluate
     .command('orchestration')
-    .description('services that are deployed at several rates over several gateways')
+    .description('measure service deployments at several request rates and gateway counts')
     .addOption(
-      new Option('--rates <list>', 'requests a second, such as 1,10')
+      new Option('--rates <list>', 'comma-separated rates in requests per second')
         .argParser(counts(1, 1000))
         .default([1, 2, 5, 10], '1,2,5,10'),
     )
     .addOption(
-      new Option('--gateways <list>', 'how many servers take them in turn, such as 1,3')
+      new Option('--gateways <list>', 'comma-separated gateway counts, each 1 to 3')
         .argParser(counts(1, 3))
         .default([1, 2, 3], '1,2,3'),
     )
-    .addOption(number('--requests', 'of each trial', [1, 100, 5000]))
-    .option('--results <folder>', 'where the report is made', 'results')
+    .addOption(number('--requests', 'deployment requests per trial', [1, 100, 5000]))
+    .option('--results <dir>', 'directory for the report', 'results')
     .action(async options => {
       const { evaluateOrchestration } = await import('./orchestration.ts');
       await evaluateOrchestration(options);

@@ -11,9 +11,9 @@ import { type Verdict, verdictOf } from './verdict.ts';
 export type Trial = {
   readonly name: string;
   readonly load: Load;
-  /** What the environment of the servers asks for. */
+  /** Additional environment variables for the servers. */
   readonly environment?: NodeJS.ProcessEnv;
-  /** The leader is killed again and again, after so long each time. */
+  /** Interval at which the leader is killed. By default it is never killed. */
   readonly killEveryMs?: number;
 };
 
@@ -21,13 +21,13 @@ export type Evaluation = {
   readonly title: string;
   readonly trials: readonly Trial[];
   readonly servers: number;
-  /** Holds a folder for each evaluation. */
+  /** Parent directory of the reports. Each evaluation creates a subdirectory. */
   readonly results: string;
 };
 
 const noteIntervalMs = 250;
 
-/** Runs trials one after the other, each with a cluster of its own, and compares them. */
+/** Runs the trials in sequence, each on a fresh cluster, and writes a report that compares them. */
 export async function evaluate({ title, trials, servers, results }: Evaluation): Promise<void> {
   const folder = newFolder(results);
   const stopping = new AbortController();
@@ -42,7 +42,7 @@ export async function evaluate({ title, trials, servers, results }: Evaluation):
       verdicts.push(await runTrial(trial, { folder, servers, signal: stopping.signal }));
     }
   } finally {
-    // Whoever interrupts it, or meets with a failure, has what there is.
+    // Write a partial report even after an interrupt or a failure.
     writeReport(folder, { title, command }, verdicts);
     await drawPlots(folder, verdicts);
   }
@@ -57,7 +57,7 @@ export async function evaluate({ title, trials, servers, results }: Evaluation):
   process.off('SIGTERM', interrupt);
 }
 
-/** One for each evaluation. */
+/** Creates a unique, timestamped directory under `results` and returns its path. */
 export function newFolder(results: string): string {
   const folder = resolve(results, new Date().toISOString().replaceAll(':', '-').slice(0, 19));
   mkdirSync(resolve(results), { recursive: true });
@@ -93,12 +93,12 @@ async function runTrial(
   }, killEveryMs ?? 1000);
   try {
     const moved = (done: number): void => bar.update(done);
-    const fates = await runLoad(servers.client, load, { signal: options.signal, moved });
+    const records = await runLoad(servers.client, load, { signal: options.signal, moved });
     clearInterval(killing);
     await servers.leader();
     await servers.noteSent();
     const { sentByKind } = servers;
-    return verdictOf({ name, load, fates, sentByKind, ceiling }, await heldBy(servers.client));
+    return verdictOf({ name, load, records, sentByKind, ceiling }, await heldBy(servers.client));
   } finally {
     clearInterval(killing);
     clearInterval(noting);
@@ -108,7 +108,7 @@ async function runTrial(
   }
 }
 
-/** Of a trial only the logs are worth their room. */
+/** Deletes a trial's data but keeps its server logs. */
 function keepLogs(folder: string): void {
   const logs = join(folder, 'data', 'logs');
   if (existsSync(logs)) cpSync(logs, join(folder, 'logs'), { recursive: true });

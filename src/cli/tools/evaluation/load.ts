@@ -9,35 +9,35 @@ import { Worker } from '../../../sdk/jobs/worker.ts';
 export type Load = {
   readonly messages: number;
   readonly payloadBytes: number;
-  /** Submissions under way at a time, when there is no rate. */
+  /** Number of concurrent submissions. Ignored if `rate` is set. */
   readonly clients: number;
-  /** Submissions a second, whatever comes of them; undefined: each client sends in turn. */
+  /** Submissions per second (open loop). If undefined, the clients run in a closed loop. */
   readonly rate: number | undefined;
   readonly workers: number;
 };
 
-/** What became of one message. Times are milliseconds since the trial began. */
+/** The outcome of one submitted job. Times are milliseconds since the start of the trial. */
 export type MessageFate = {
   readonly id: string;
-  /** When it was to be sent: latencies count from there, also when we were late ourselves. */
+  /** Scheduled send time. Latencies are measured from it, to avoid coordinated omission. */
   readonly plannedMs: number;
   outcome: 'acknowledged' | 'refused' | 'open';
   committedMs: number | undefined;
   doneMs: number | undefined;
-  /** Times that a worker has begun with it. */
+  /** Number of times a worker started the job. */
   executions: number;
-  /** Results that were accepted. */
+  /** Number of results that the cluster accepted for the job. */
   accepted: number;
 };
 
 type Client = ReturnType<typeof connect>;
 const queueName = 'evaluation';
 const slotsPerWorker = 10;
-/** Without news for so long, the rest will not come. */
+/** The trial ends after this long without progress. */
 const patienceMs = 20_000;
 const pollMs = 100;
 
-/** Sends jobs, and lets workers do them; resolves when all are at rest, or nothing moves. */
+/** Submits and processes jobs. Resolves when all acknowledged jobs are done or progress stalls. */
 export async function runLoad(
   client: Client,
   load: Load,
@@ -102,13 +102,13 @@ const fateOf = (id: string, plannedMs: number): MessageFate => ({
   ...{ executions: 0, accepted: 0 },
 });
 
-/** JSON of that many bytes, or a few more for the shortest. */
+/** Returns a string whose JSON encoding is `bytes` long, or longer if `number` does not fit. */
 const payloadOf = (number: number, bytes: number): string =>
   String(number).padEnd(Math.max(0, bytes - 2), 'x');
 
 type Submit = (number: number, plannedMs: number) => Promise<void>;
 
-/** Closed loop: each client sends its next message when the one before is answered. */
+/** Closed loop: each client sends its next message after the previous response. */
 async function sendInTurn(
   { clients, messages }: Load,
   submit: Submit,
@@ -125,7 +125,7 @@ async function sendInTurn(
   await Promise.all(Array.from({ length: clients }, send));
 }
 
-/** Open loop: a message is sent when its time has come, whatever has become of the others. */
+/** Open loop: sends each message on schedule without waiting for earlier responses. */
 export async function sendAtRate(
   messages: number,
   rate: number,
@@ -143,7 +143,7 @@ export async function sendAtRate(
   await Promise.all(underWay);
 }
 
-/** Messages a second that this program could send if they were answered at once. */
+/** Measures the load generator's own limit in messages per second, without a cluster. */
 export async function ceilingOf(load: Load): Promise<number> {
   const startedAt = performance.now();
   let sent = 0;
@@ -155,7 +155,7 @@ export async function ceilingOf(load: Load): Promise<number> {
   return (1000 * sent) / (performance.now() - startedAt);
 }
 
-/** Ids of all jobs that the cluster holds, and whether each is done. */
+/** Maps the ID of each job in the evaluation queue to whether the job is done. */
 export async function heldBy(client: Client): Promise<ReadonlyMap<string, boolean>> {
   const held = new Map<string, boolean>();
   const chosen = { queue: queueName, state: undefined, type: undefined, worker: undefined };

@@ -17,15 +17,15 @@ const lastRowsMs = 1500;
 const byLease = { consistency: 'lease' } as const;
 
 export type OrchestrationOptions = {
-  /** Requests a second. */
+  /** Rates to test, in requests per second. */
   readonly rates: readonly number[];
-  /** How many servers take requests, in turn. */
+  /** Gateway counts to test. Requests are distributed round-robin. */
   readonly gateways: readonly number[];
   readonly requests: number;
   readonly results: string;
 };
 
-/** Deploys services at several rates, over several gateways, each time to servers of its own. */
+/** Runs a deployment trial on a fresh cluster for each combination of rate and gateway count. */
 export async function evaluateOrchestration(options: OrchestrationOptions): Promise<void> {
   const { rates, gateways, requests, results } = options;
   const folder = newFolder(results);
@@ -41,13 +41,13 @@ export async function evaluateOrchestration(options: OrchestrationOptions): Prom
         if (signal.aborted) break;
         const rollout = await runRollout({ rate, gatewayCount, requests }, folder, signal);
         const { placed, lost, doubled } = rollout;
-        const where = `${rate} a second over ${gatewayCount}`;
-        print(`${where}: ${placed} placed, ${lost} lost, ${doubled} double`);
+        const where = `rate ${rate}/s, gateways ${gatewayCount}`;
+        print(`${where}: ${placed} placed, ${lost} lost, ${doubled} duplicated`);
         rollouts.push(rollout);
       }
     }
   } finally {
-    // Whoever interrupts it, or meets with a failure, has what there is.
+    // Write a partial report even after an interrupt or a failure.
     await writeRollouts(folder, rollouts);
   }
   print(join(folder, 'summary.md'));
@@ -96,7 +96,7 @@ async function runRollout(wish: Wish, folder: string, signal: AbortSignal): Prom
   }
 }
 
-/** The way of a request to a server: there is no other place that knows it. */
+/** Deploys one service through the gateway on `port`. Returns whether it was accepted. */
 async function deployAt(port: number, name: string): Promise<boolean> {
   const services = { [name]: { command: ['sleep', '3600'], stop_grace_period: '1s' } };
   const answer = await fetch(`http://127.0.0.1:${port}/v1/deployments`, {
@@ -123,7 +123,7 @@ const allRunServices = ({ client }: TrialServers): Promise<void> =>
     return answer.nodes.filter(({ standing }) => standing !== undefined).length === serverCount;
   });
 
-/** What the log knows when all that was accepted is well, or will not be. */
+/** Returns the instances once all accepted services are healthy, or after the timeout. */
 async function settled(
   { client }: TrialServers,
   accepted: readonly string[],
@@ -138,7 +138,7 @@ async function settled(
   return instances;
 }
 
-/** Instances of which a process runs on this machine, whatever the log believes. */
+/** Lists the instances that have a live process, independently of the replicated state. */
 const runningIn = (data: string): readonly string[] =>
   readdirSync(join(data, 'services')).flatMap(server =>
     recordsIn(join(data, 'services', server))
@@ -163,7 +163,7 @@ function countsOf(
 
 type Row = readonly string[];
 
-/** Of all servers, each with the name of its server before it. */
+/** Reads the CSV rows of all servers and prefixes each row with the server name. */
 const rowsIn = (data: string, folder: string): readonly Row[] =>
   readdirSync(join(data, folder)).flatMap(file =>
     readFileSync(join(data, folder, file), 'utf8')

@@ -7,23 +7,23 @@ const size = { width: 900, height: 420 };
 const pointsPerLine = 200;
 const troubles: ReadonlySet<string> = new Set(['dropped', 'delayed']);
 
-/** Draws the latencies and the messages between servers. */
+/** Plots the latency distributions and the peer message counts. */
 export const drawPlots = (folder: string, verdicts: readonly Verdict[]): Promise<void> =>
   drawCharts(folder, {
     'latencies.svg': latencyChart(verdicts),
     'messages.svg': messageChart(verdicts),
   });
 
-/** Draws each into its file; says so where the library is missing. */
+/** Renders each chart to an SVG file. Prints a notice instead if echarts is not installed. */
 export async function drawCharts(
   folder: string,
   charts: Readonly<Record<string, object>>,
   height = size.height,
 ): Promise<void> {
-  // It is large, and only whoever evaluates needs it.
+  // echarts is large and only needed here, so it is not a runtime dependency.
   const echarts = await import('echarts').catch(() => undefined);
   if (echarts === undefined) {
-    print('no plots: they need the package echarts; npm install echarts');
+    print('skipping plots: echarts is not installed; run "npm install echarts"');
     return;
   }
   for (const [file, option] of Object.entries(charts)) {
@@ -38,7 +38,7 @@ export const layout = { legend: { top: 45 }, grid: { top: 105, left: 70, right: 
 
 const latencyChart = (verdicts: readonly Verdict[]): object => ({
   ...layout,
-  title: { text: 'How many were committed, and done, within how long', left: 'center' },
+  title: { text: 'Cumulative distribution of commit and completion latency', left: 'center' },
   xAxis: { type: 'log', name: 'milliseconds', nameLocation: 'middle', nameGap: 30, min: 0.1 },
   yAxis: { type: 'value', name: '%', max: 100 },
   series: verdicts.flatMap(({ name, toCommit, toDone }) => [
@@ -59,7 +59,7 @@ const messageChart = (verdicts: readonly Verdict[]): object => {
   const kinds = [...new Set(verdicts.flatMap(({ sentByKind }) => [...sentByKind.keys()]))];
   return {
     ...layout,
-    title: { text: 'Messages between servers for each that was acknowledged', left: 'center' },
+    title: { text: 'Peer messages per acknowledged job', left: 'center' },
     xAxis: { type: 'category', data: verdicts.map(({ name }) => name) },
     yAxis: { type: 'value' },
     series: kinds

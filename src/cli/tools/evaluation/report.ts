@@ -8,46 +8,46 @@ const round = (value: number, digits = 0): string =>
 const latencyText = (sorted: readonly number[]): string =>
   [50, 95, 99, 100].map(percent => round(percentile(sorted, percent), 1)).join(' / ');
 
-type Row = readonly [what: string, told: (verdict: Verdict) => string];
+type Row = readonly [label: string, format: (verdict: Verdict) => string];
 const rows: readonly Row[] = [
   ['messages', ({ load }) => `${round(load.messages)} of ${round(load.payloadBytes)} B`],
   [
     'sent',
     ({ load }) =>
       load.rate === undefined
-        ? `by ${load.clients} clients in turn`
-        : `${round(load.rate)} a second`,
+        ? `by ${load.clients} closed-loop clients`
+        : `${round(load.rate)} per second`,
   ],
   ['workers', ({ load }) => round(load.workers)],
   ['acknowledged', ({ acknowledged }) => round(acknowledged)],
   ['refused', ({ refused }) => round(refused)],
-  ['outcome not known', ({ open }) => round(open)],
-  ['**lost** (acknowledged, and not there in the end)', ({ lost }) => `**${round(lost)}**`],
-  ['acknowledged, and not done in the end', ({ waiting }) => round(waiting)],
-  ['**phantoms** (refused, and there)', ({ phantoms }) => `**${round(phantoms)}**`],
+  ['outcome unknown', ({ open }) => round(open)],
+  ['**lost** (acknowledged but not stored)', ({ lost }) => `**${round(lost)}**`],
+  ['acknowledged but unfinished', ({ waiting }) => round(waiting)],
+  ['**phantoms** (refused but stored)', ({ phantoms }) => `**${round(phantoms)}**`],
   ['**results accepted twice**', ({ doubled }) => `**${round(doubled)}**`],
-  ['executions beyond the first', ({ repeated }) => round(repeated)],
-  ['submit to commit, ms: median / 95 % / 99 % / max', ({ toCommit }) => latencyText(toCommit)],
-  ['submit to done, ms: median / 95 % / 99 % / max', ({ toDone }) => latencyText(toDone)],
+  ['repeated executions', ({ repeated }) => round(repeated)],
+  ['submit to commit, ms: median / p95 / p99 / max', ({ toCommit }) => latencyText(toCommit)],
+  ['submit to done, ms: median / p95 / p99 / max', ({ toDone }) => latencyText(toDone)],
   [
-    'messages done a second',
+    'messages completed per second',
     ({ toDone, tookMs }) => round((1000 * toDone.length) / Math.max(1, tookMs)),
   ],
   [
-    'payload a second',
+    'payload per second',
     ({ load, toDone, tookMs }) =>
       `${round((1000 * load.payloadBytes * toDone.length) / Math.max(1, tookMs) / 1024, 1)} KiB`,
   ],
-  ['the generator alone could send, a second', ({ ceiling }) => round(ceiling)],
+  ['load generator limit, messages per second', ({ ceiling }) => round(ceiling)],
 ];
 
-/** Counted beside the kinds: these were sent, too. */
+/** Fault injection counters. These messages are also counted under their own kind. */
 const troubles: ReadonlySet<string> = new Set(['dropped', 'delayed']);
 
 function sentRows(verdicts: readonly Verdict[]): readonly Row[] {
   const kinds = new Set(verdicts.flatMap(({ sentByKind }) => [...sentByKind.keys()]));
   return [...kinds].map(kind => [
-    troubles.has(kind) ? `${kind} on purpose` : `\`${kind}\` between servers, per message`,
+    troubles.has(kind) ? `${kind} by fault injection` : `\`${kind}\` between servers, per message`,
     ({ sentByKind, acknowledged }) => {
       const count = sentByKind.get(kind) ?? 0;
       return troubles.has(kind) ? round(count) : round(count / Math.max(1, acknowledged), 2);
@@ -55,7 +55,7 @@ function sentRows(verdicts: readonly Verdict[]): readonly Row[] {
   ]);
 }
 
-/** `summary.md`, with the trials side by side, and a CSV file for each. */
+/** Writes `summary.md`, with one column per trial, and one CSV file per trial. */
 export function writeReport(
   folder: string,
   { title, command }: { readonly title: string; readonly command: string },
@@ -85,10 +85,10 @@ export function writeReport(
 
 export const fileNameOf = (name: string): string => name.replaceAll(/[^a-z0-9]+/gi, '-');
 
-const csvOf = ({ fates }: Verdict): string =>
+const csvOf = ({ records }: Verdict): string =>
   [
     'id,planned_ms,committed_ms,done_ms,outcome,executions,accepted',
-    ...fates.map(({ id, plannedMs, committedMs, doneMs, outcome, executions, accepted }) =>
+    ...records.map(({ id, plannedMs, committedMs, doneMs, outcome, executions, accepted }) =>
       [
         id,
         ...[plannedMs, committedMs, doneMs].map(ms => ms?.toFixed(2) ?? ''),

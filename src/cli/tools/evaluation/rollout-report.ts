@@ -12,29 +12,29 @@ export type PhaseRow = {
 export type ResourceRow = {
   readonly server: string;
   readonly at: string;
-  /** Of the whole machine, in per cent. */
+  /** CPU usage of the entire machine, in percent. */
   readonly cpu: number;
   readonly memory: number;
 };
 
-/** Services that were deployed at one rate over so many gateways, and what became of them. */
+/** Results of one deployment trial at a given request rate and gateway count. */
 export type Rollout = {
   readonly rate: number;
   readonly gatewayCount: number;
   readonly requests: number;
   readonly accepted: number;
-  /** Accepted, and running in the end. */
+  /** Number of accepted services that were running at the end. */
   readonly placed: number;
   readonly lost: number;
-  /** Processes beyond the one that each service has. */
+  /** Number of surplus processes. Each service should have exactly one. */
   readonly doubled: number;
-  /** From the time at which a request was to be sent, ascending. */
+  /** Response times, measured from the scheduled send time, in ascending order. */
   readonly answeredMs: readonly number[];
   readonly phases: readonly PhaseRow[];
   readonly resources: readonly ResourceRow[];
 };
 
-/** In the order in which a request goes through them. */
+/** The phases of a deployment request, in order. */
 const phaseNames = [
   'RequestElab',
   'ElectionNetworkMean',
@@ -58,16 +58,16 @@ const medianOf = ({ phases }: Rollout, name: string): number =>
 const meanOf = (values: readonly number[]): number =>
   values.reduce((sum, value) => sum + value, 0) / Math.max(1, values.length);
 
-type Column = readonly [what: string, told: (rollout: Rollout) => string];
+type Column = readonly [label: string, format: (rollout: Rollout) => string];
 const columns: readonly Column[] = [
   ['gateways', ({ gatewayCount }) => text(gatewayCount)],
-  ['requests a second', ({ rate }) => text(rate)],
+  ['requests per second', ({ rate }) => text(rate)],
   ['accepted', ({ accepted, requests }) => `${text(accepted)} of ${text(requests)}`],
   ['placed', ({ placed }) => text(placed)],
   ['**lost**', ({ lost }) => `**${text(lost)}**`],
-  ['**double**', ({ doubled }) => `**${text(doubled)}**`],
+  ['**duplicated**', ({ doubled }) => `**${text(doubled)}**`],
   [
-    'answered within, ms: median / 95 % / max',
+    'response time, ms: median / p95 / max',
     ({ answeredMs }) =>
       [50, 95, 100].map(percent => text(percentile(answeredMs, percent))).join(' / '),
   ],
@@ -85,17 +85,17 @@ const tableOf = (table: readonly Column[], rollouts: readonly Rollout[]): readon
   ...rollouts.map(rollout => `| ${table.map(([, told]) => told(rollout)).join(' | ')} |`),
 ];
 
-/** `summary.md`, the measurements as CSV, and plots of them. */
+/** Writes `summary.md`, the raw measurements as CSV, and the plots. */
 export async function writeRollouts(folder: string, rollouts: readonly Rollout[]): Promise<void> {
   const command = `gossip-raft ${process.argv.slice(2).join(' ')}`;
   const lines = [
-    '# Services, at several rates over several gateways',
+    '# Service deployments by request rate and gateway count',
     '',
     `\`${command}\`, Node.js ${process.version}, ${new Date().toISOString().slice(0, 10)}`,
     '',
     ...tableOf(columns, rollouts),
     '',
-    'Each phase, in microseconds (median of all requests, and of all servers that it concerns):',
+    'Median duration of each phase in microseconds, over all requests and servers:',
     '',
     ...tableOf(phaseColumns, rollouts),
     '',
@@ -129,11 +129,12 @@ function writeRows(
   writeFileSync(path, `${[`gateways,rate,${header}`, ...rows].join('\n')}\n`);
 }
 
-const nameOf = ({ rate, gatewayCount }: Rollout): string => `${rate}/s over ${gatewayCount}`;
+const nameOf = ({ rate, gatewayCount }: Rollout): string =>
+  `${rate}/s\n${gatewayCount} gateway${gatewayCount === 1 ? '' : 's'}`;
 
 const phaseChart = (rollouts: readonly Rollout[]): object => ({
   ...layout,
-  title: { text: 'How long each phase takes, in microseconds', left: 'center' },
+  title: { text: 'Median phase duration in microseconds', left: 'center' },
   xAxis: { type: 'category', data: rollouts.map(nameOf) },
   yAxis: { type: 'log', min: 1 },
   series: phaseNames.map(name => ({

@@ -14,7 +14,7 @@ const pollMs = 50;
 type Client = ReturnType<typeof connect>;
 type Sent = { startedAtMs: number; readonly byKind: Map<string, number> };
 
-/** Servers of a trial, each a process of its own, with its data and output in one folder. */
+/** The server processes of one trial. Their data and output go to one directory. */
 export class TrialServers {
   readonly configuration: string;
   readonly client: Client;
@@ -22,11 +22,11 @@ export class TrialServers {
   readonly #ports: PortReservations;
   readonly #environment: NodeJS.ProcessEnv;
   readonly #children = new Map<string, ChildProcess>();
-  /** Their ports for HTTP, where they have one. */
+  /** HTTP port by server name. Empty unless `hasHttp` is set. */
   readonly #doors = new Map<string, number>();
-  /** What was sent by each process that ran, by server and start. */
+  /** Message counters of each process, keyed by server name and start time. */
   readonly #sent = new Map<string, Sent>();
-  /** One at a time: two would start the same server again. */
+  /** The kill in progress. Concurrent kills would restart the same server twice. */
   #killing: Promise<void> | undefined;
   #isStopping = false;
 
@@ -34,9 +34,9 @@ export class TrialServers {
     readonly folder: string;
     readonly count: number;
     readonly environment: NodeJS.ProcessEnv;
-    /** Of the configuration, beside the servers. */
+    /** Configuration fields other than `nodes`. */
     readonly settings?: object;
-    /** Each server has a door for HTTP. */
+    /** Whether each server also runs an HTTP gateway. Defaults to false. */
     readonly hasDoors?: boolean;
   }): Promise<TrialServers> {
     const { folder, count, environment, settings, hasDoors = false } = options;
@@ -79,7 +79,7 @@ export class TrialServers {
     return [...this.#doors.values()];
   }
 
-  /** Whoever leads; waits until somebody does. */
+  /** Waits for a leader and returns its name. */
   async leader(): Promise<string> {
     const endsAt = Date.now() + patienceMs;
     while (Date.now() < endsAt) {
@@ -88,10 +88,10 @@ export class TrialServers {
       }
       await wait(pollMs);
     }
-    throw new StartupError(`no server leads; the logs in ${this.#folder} say why`);
+    throw new StartupError(`no leader was elected; see the logs in ${this.#folder}`);
   }
 
-  /** Without a chance to tidy up; it is started again at once. */
+  /** Kills the leader with SIGKILL and restarts it immediately. */
   killLeader(): Promise<void> {
     this.#killing ??= this.#killOne().finally(() => {
       this.#killing = undefined;
@@ -109,7 +109,7 @@ export class TrialServers {
     if (!this.#isStopping) this.#startServer(id);
   }
 
-  /** Takes note of what was sent so far: whoever is killed can tell nobody any more. */
+  /** Samples the message counters. Call it often, because a killed server loses its counters. */
   async noteSent(): Promise<void> {
     for (const { server, startedAtWallMs, counters } of await this.#describeAll()) {
       const byKind = new Map(Object.entries(counters?.messagesByKind ?? {}));
@@ -119,7 +119,7 @@ export class TrialServers {
     }
   }
 
-  /** Messages between servers, by kind, as far as note was taken. */
+  /** Total peer messages by kind, as of the last sample. */
   get sentByKind(): ReadonlyMap<string, number> {
     const sums = new Map<string, number>();
     for (const { byKind } of this.#sent.values()) {
@@ -155,7 +155,7 @@ export class TrialServers {
     const http = door === undefined ? [] : ['--http', String(door)];
     const flags = ['server', id, '--config', this.configuration, ...http];
     const child = spawn(process.execPath, [...nodeFlags, mainPath, ...flags], {
-      // The channel ends it when we are gone, however we went; Ctrl-C is for us alone.
+      // The IPC channel stops the server if this process dies. `detached` shields it from Ctrl-C.
       stdio: ['ignore', output, output, 'ipc'],
       env: { ...process.env, ...this.#environment },
       detached: true,

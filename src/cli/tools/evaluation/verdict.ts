@@ -1,25 +1,25 @@
 import type { Load, MessageFate } from './load.ts';
 
-/** What one trial has shown. Latencies are milliseconds. */
+/** Results of one trial. Latencies are in milliseconds. */
 export type Verdict = {
   readonly name: string;
   readonly load: Load;
-  readonly fates: readonly MessageFate[];
+  readonly records: readonly MessageFate[];
   readonly sentByKind: ReadonlyMap<string, number>;
-  /** Messages a second that the generator could send at most. */
+  /** The load generator's own limit, in messages per second. */
   readonly ceiling: number;
   readonly acknowledged: number;
   readonly refused: number;
   readonly open: number;
-  /** Acknowledged, and not there when all was quiet. */
+  /** Jobs that were acknowledged but are missing at the end. */
   readonly lost: number;
-  /** Acknowledged, and there, but not done: somebody has interrupted it, or nobody worked. */
+  /** Jobs that are stored but unfinished, because the trial was interrupted or stalled. */
   readonly waiting: number;
-  /** Refused, and there. */
+  /** Jobs that were rejected but are stored anyway. */
   readonly phantoms: number;
-  /** Whose result was accepted more than once. */
+  /** Jobs whose result was accepted more than once. */
   readonly doubled: number;
-  /** Executions beyond the first: each has cost a lease, or its worker was lost. */
+  /** Executions after a job's first, caused by an expired lease or a lost worker. */
   readonly repeated: number;
   readonly tookMs: number;
   readonly toCommit: readonly number[];
@@ -27,11 +27,11 @@ export type Verdict = {
 };
 
 export function verdictOf(
-  trial: Pick<Verdict, 'name' | 'load' | 'fates' | 'sentByKind' | 'ceiling'>,
+  trial: Pick<Verdict, 'name' | 'load' | 'records' | 'sentByKind' | 'ceiling'>,
   held: ReadonlyMap<string, boolean>,
 ): Verdict {
-  const { fates } = trial;
-  const count = (isMeant: (fate: MessageFate) => boolean): number => fates.filter(isMeant).length;
+  const { records } = trial;
+  const count = (isMeant: (fate: MessageFate) => boolean): number => records.filter(isMeant).length;
   const acknowledged = ({ outcome }: MessageFate): boolean => outcome === 'acknowledged';
   const refused = ({ outcome }: MessageFate): boolean => outcome === 'refused';
   return {
@@ -43,24 +43,24 @@ export function verdictOf(
     waiting: count(fate => acknowledged(fate) && held.get(fate.id) === false),
     phantoms: count(fate => refused(fate) && held.has(fate.id)),
     doubled: count(({ accepted }) => accepted > 1),
-    repeated: fates.reduce((sum, { executions }) => sum + Math.max(0, executions - 1), 0),
-    tookMs: Math.max(0, ...fates.map(({ doneMs, committedMs }) => doneMs ?? committedMs ?? 0)),
-    toCommit: latencies(fates, ({ committedMs }) => committedMs),
-    toDone: latencies(fates, ({ doneMs }) => doneMs),
+    repeated: records.reduce((sum, { executions }) => sum + Math.max(0, executions - 1), 0),
+    tookMs: Math.max(0, ...records.map(({ doneMs, committedMs }) => doneMs ?? committedMs ?? 0)),
+    toCommit: latencies(records, ({ committedMs }) => committedMs),
+    toDone: latencies(records, ({ doneMs }) => doneMs),
   };
 }
 
 const latencies = (
-  fates: readonly MessageFate[],
+  records: readonly MessageFate[],
   endOf: (fate: MessageFate) => number | undefined,
 ): readonly number[] =>
-  fates
+  records
     .flatMap(fate => {
       const endMs = endOf(fate);
       return endMs === undefined ? [] : [endMs - fate.plannedMs];
     })
     .sort((a, b) => a - b);
 
-/** The least value that so many per cent of them do not exceed. */
+/** Returns the nearest-rank percentile of sorted values, or 0 if there are none. */
 export const percentile = (sorted: ArrayLike<number>, percent: number): number =>
   sorted[Math.min(sorted.length - 1, Math.ceil((percent / 100) * sorted.length) - 1)] ?? 0;
