@@ -2,7 +2,7 @@ import { escapeControls, hasControls } from './events/control-characters.ts';
 
 /** A line has unbalanced or misplaced quotes. */
 export class UnfinishedLine extends Error {
-  override readonly name = 'UnfinishedLine';
+  override readonly name = 'TokenizeError';
 }
 
 const wordPattern = /\s*(?:"((?:[^"\\]|\\.)*)"|'([^']*)'|((?:[^\s"'\\]|\\.)+))(?=\s|$)/gsy;

@@ -50,7 +50,7 @@ const mistakes: readonly (readonly [object, string, readonly unknown[], string])
   [client, 'transact', [{ ...only(put), compares: [] }, options], 'did you mean "compare"?'],
   [client, 'transact', [only({ ...put, ttl: 5 }), options], 'success.0 has an unknown option'],
   [client, 'transact', [only({ ...put, op: 'put' }), options], 'did you mean "keys.put"?'],
-  [client, 'transact', [only({ ...put, value: '日本' }), options], 'utf8BytesOf'],
+  [client, 'transact', [only({ ...put, value: '日本' }), options], 'encodeUtf8'],
   [client, 'transact', [only({ ...put, wantsPrevious: 'no' }), options], 'true or false'],
   [client, 'transact', [only({ op: 'keys.delete', start: 'a' }), options], 'end is missing'],
   [client, 'transact', [only({ op: 'keys.delete', start: [], end: [] }), options], 'an array'],

@@ -16,7 +16,7 @@ const emptyPage = {
 
 type Answer = (error: null, reply: object) => void;
 
-/** A leader that takes every session, and then says nothing. */
+/** Starts a fake leader that opens sessions but never acknowledges a write. */
 async function silentLeader(
   subscribed: () => void,
 ): Promise<{ port: number; sessions: () => number; close: () => Promise<void> }> {
@@ -48,7 +48,7 @@ const clientAt = (port: number, connectsAtOnce: boolean): ClusterClient =>
     connectsAtOnce,
   });
 
-test('a client that is closed while it connects ends quietly, at whatever moment', async t => {
+test('close throws nothing at any point while the client is connecting', async t => {
   let subscribed = (): void => undefined;
   const leader = await silentLeader(() => subscribed());
   t.teardown(leader.close);
@@ -74,12 +74,12 @@ test('a client that only reads opens no session', async t => {
   t.is(leader.sessions(), 0);
 });
 
-/** Whatever is thrown in a timer of the client ends this process, and the tests with it. */
+/** Long enough for leftover retry timers to fire. An exception in one fails the test file. */
 const retriesEndMs = 500;
 
 const { start, end } = keyRange({ limit: 1 });
 
-test('whoever asks while the client closes, or after it, is told so, and nothing goes on', async t => {
+test('close rejects pending and later requests, and stops retries and watches', async t => {
   const [port = 0] = await freePorts(1);
   const client = clientAt(port, false);
   const filter = { start, end, puts: true, deletes: true, withPrevious: false };

@@ -18,7 +18,7 @@ const ackOf = (sequence: number, index: number) => ({
   acks: [{ sequence, result, position: { term: 1, index } }],
 });
 
-/** Two puts are under way, each in a message of its own; `play` is their leader. */
+/** Sends two puts in separate messages, then lets `run` act as the leader. */
 async function withTwoFlights(
   play: (streams: Streams, puts: readonly Outcome[]) => Promise<void>,
 ): Promise<void> {
@@ -49,7 +49,7 @@ async function withTwoFlights(
           (error: ClusterError) => error.outcome,
         ),
       );
-      await until('it has come', () => messageCount >= puts.length);
+      await until('the put arrives', () => messageCount >= puts.length);
     }
     await play(streams, puts);
   } finally {
@@ -57,7 +57,7 @@ async function withTwoFlights(
   }
 }
 
-/** Puts flow to n0, which answers none. Resolves with the servers to which streams were opened. */
+/** Keeps sending puts, which n0 never acknowledges. Returns the servers that got a stream. */
 async function putToSilent({
   hasSuccessor,
 }: {
@@ -87,7 +87,7 @@ async function putToSilent({
 
 export const flightCases: readonly Case[] = [
   {
-    title: 'each put gets its own acknowledgement, in whatever order they come',
+    title: 'acknowledgements that arrive out of order resolve the matching puts',
     play: () =>
       withTwoFlights(async ({ acks }, puts) => {
         acks?.write(ackOf(2, 20));
@@ -96,7 +96,7 @@ export const flightCases: readonly Case[] = [
       }),
   },
   {
-    title: 'the refusal of one message says nothing of the other',
+    title: 'refusing one message does not affect another one in flight',
     play: () =>
       withTwoFlights(async ({ acks, replies }, [first, second]) => {
         replies?.write({ requestId: 2, refused: { reason: 'REFUSAL_DISK_FULL' } });
@@ -106,11 +106,11 @@ export const flightCases: readonly Case[] = [
       }),
   },
   {
-    title: 'a silent leader is left for its successor although new puts keep leaving for it',
+    title: 'the client switches from a silent leader to its successor while writes still flush',
     play: async () => assert.deepEqual(await putToSilent({ hasSuccessor: true }), ['n0', 'n1']),
   },
   {
-    title: 'a leader that takes puts and is slow to answer is kept while it has no successor',
+    title: 'the client stays with a slow leader that has no successor',
     play: async () => assert.deepEqual(await putToSilent({ hasSuccessor: false }), ['n0']),
   },
 ];

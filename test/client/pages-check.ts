@@ -1,6 +1,6 @@
 import { gapIn } from '../../src/client/read/journal-page.ts';
 
-/** Objects on a page, from which some may have been dropped while it was made. */
+/** A journal page, reduced to its sequence numbers. */
 type Page = {
   readonly from: number;
   readonly firstKept: number;
@@ -11,7 +11,7 @@ type Page = {
 const gapOf = ({ seqs, from, ...page }: Page): number | undefined =>
   gapIn({ ...page, entries: seqs.map(seq => ({ seq, term: 1, data: Buffer.alloc(0) })) }, from);
 
-/** The first page of all small ones that is taken for whole, or for broken, and is not. */
+/** Checks `findGap` on all small pages and describes the first wrong result, if any. */
 export function checkPages(): string | undefined {
   for (let from = 1; from <= 6; from += 1) {
     for (let firstKept = 1; firstKept <= 6; firstKept += 1) {
@@ -25,21 +25,21 @@ export function checkPages(): string | undefined {
     }
   }
   const dropped = { from: 3, firstKept: 5, lastSeq: 9, seqs: [3, 4, 5] };
-  if (gapOf(dropped) !== undefined) return 'what was dropped meanwhile is no gap';
+  if (gapOf(dropped) !== undefined) return 'entries dropped during the read were reported as a gap';
   return gapOf({ from: 3, firstKept: 1, lastSeq: 2, seqs: [] }) === undefined
     ? undefined
-    : 'an empty page behind the end is whole';
+    : 'an empty page past the end was reported as a gap';
 }
 
 function wrongOf(page: Page): string | undefined {
   const { seqs } = page;
-  if (gapOf(page) !== undefined) return 'it is whole';
-  // Without its last ones a page ends early; without any other it has a gap.
+  if (gapOf(page) !== undefined) return 'a complete page was reported to have a gap';
+  // Removing the last entry only shortens the page; removing any other leaves a gap.
   for (const [place, taken] of seqs.entries()) {
     const rest = seqs.filter((_, at) => at !== place);
     const expected = rest.length === 0 || place < seqs.length - 1 ? taken : undefined;
-    if (gapOf({ ...page, seqs: rest }) !== expected) return `without ${taken}`;
+    if (gapOf({ ...page, seqs: rest }) !== expected) return `wrong result after removing entry ${taken}`;
   }
   const shifted = seqs.map(seq => seq + 1);
-  return gapOf({ ...page, seqs: shifted }) === seqs[0] ? undefined : 'it begins too late';
+  return gapOf({ ...page, seqs: shifted }) === seqs[0] ? undefined : 'a late start was not reported as a gap';
 }

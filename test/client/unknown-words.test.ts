@@ -5,7 +5,7 @@ import { encodeAnswer } from '../../src/machines/runtime/query.ts';
 import { append, only } from '../fixtures/commands.ts';
 import { clientOfFakes } from '../fixtures/fake-servers.ts';
 
-/* A server of a later version answers in words that this client has never heard. */
+/* How the client handles replies that it cannot decode, as from a newer server. */
 
 const view = { server: 'n0', term: 1, appliedIndex: 5, knownCommitIndex: 5 };
 
@@ -18,10 +18,10 @@ const failure = async (promise: Promise<unknown>): Promise<ClusterError> => {
     if (error instanceof ClusterError) return error;
     throw error;
   }
-  throw new Error('it was answered');
+  throw new Error('expected the request to fail');
 };
 
-/** The number that some later version gives to a reason of its own. */
+/** A refusal reason that this version does not define. */
 const unknownReason = 77 as never;
 
 for (const [title, reason, code] of [
@@ -29,12 +29,12 @@ for (const [title, reason, code] of [
   ['an unknown reason', unknownReason, 'notUnderstood'],
   ['no reason', 'REFUSAL_UNSPECIFIED', 'notUnderstood'],
 ] as const) {
-  test(`a put is refused for ${title}: rejected, at once`, async t => {
+  test(`a put refused for ${title} is rejected without retries`, async t => {
     const client = await clientOfFakes(t, [
       {
         PutEntries: call => {
           call.on('data', ({ requestId }) =>
-            call.write({ requestId, refused: { reason, detail: 'so it is' } }),
+            call.write({ requestId, refused: { reason, detail: 'injected' } }),
           );
         },
       },
@@ -43,23 +43,23 @@ for (const [title, reason, code] of [
     const error = await failure(client.transact(batch, { timeoutMs: 10_000 }));
     t.is(error.code, code);
     t.is(error.outcome, 'rejected');
-    t.regex(error.message, /so it is/);
+    t.regex(error.message, /injected/);
     t.true(performance.now() - startedAt < 8000);
   });
 
-  test(`a read is refused for ${title}`, async t => {
+  test(`a read refused for ${title} fails with ${code}`, async t => {
     const client = await clientOfFakes(t, [
       {
-        Query: (_, callback) => callback(null, { refused: { reason, detail: 'so it is' } }),
+        Query: (_, callback) => callback(null, { refused: { reason, detail: 'injected' } }),
       },
     ]);
     const error = await failure(client.readEntries({ from: 1, limit: 1 }, 3000));
     t.is(error.code, code);
-    t.is(error.message, 'so it is');
+    t.is(error.message, 'injected');
   });
 }
 
-test('a leader without room for a session: the disk is what is told, not a missing leader', async t => {
+test('a session refused for a full disk is reported as diskFull, not as noLeader', async t => {
   const refused = { reason: 'REFUSAL_DISK_FULL', detail: 'the disk is full' } as const;
   const client = await clientOfFakes(t, [
     { OpenSession: (_, callback) => callback(null, { refused }) },
@@ -70,11 +70,11 @@ test('a leader without room for a session: the disk is what is told, not a missi
 });
 
 for (const [title, result] of [
-  ['a kind that nobody knows', '\u0063\u0001'],
-  ['no byte', ''],
-  ['a byte too many', '\u0006\u0000'],
+  ['an unknown result type', '\u0063\u0001'],
+  ['an empty result', ''],
+  ['a trailing byte', '\u0006\u0000'],
 ] as const) {
-  test(`an acknowledgement with ${title}: it may have had its effect, and nothing crashes`, async t => {
+  test(`an acknowledgement with ${title} gives an unknown outcome`, async t => {
     let acks: { write(reply: object): void } | undefined;
     const client = await clientOfFakes(t, [
       {
@@ -96,7 +96,7 @@ for (const [title, result] of [
   });
 }
 
-test('a description in unknown words is one sentence', async t => {
+test('an undecodable server description fails with notUnderstood', async t => {
   const client = await clientOfFakes(t, [
     {
       DescribeServer: (_, callback) =>
@@ -107,16 +107,16 @@ test('a description in unknown words is one sentence', async t => {
   ]);
   const error = await failure(client.describe('n0', 3000));
   t.is(error.code, 'notUnderstood');
-  t.regex(error.message, /^n0 answers in words that are not known here/);
+  t.regex(error.message, /^cannot decode the response from n0/);
 });
 
 for (const [title, answer] of [
-  ['a consistency that nobody knows', { consistency: 42 as never, view }],
-  ['fields that nobody knows', { consistency: 'CONSISTENCY_LEASE', view, fields: Buffer.of(99) }],
+  ['an unknown consistency level', { consistency: 42 as never, view }],
+  ['undecodable fields', { consistency: 'CONSISTENCY_LEASE', view, fields: Buffer.of(99) }],
   ['no view', { consistency: 'CONSISTENCY_LEASE' }],
-  ['a place beyond all numbers', { view: { ...view, appliedIndex: 2 ** 53 } }],
+  ['an applied index above the safe integer range', { view: { ...view, appliedIndex: 2 ** 53 } }],
 ] as const) {
-  test(`an answer with ${title} is not taken for one`, async t => {
+  test(`a query reply with ${title} fails with notUnderstood`, async t => {
     const fields = encodeAnswer('keys.range', { ...nothing, count: 0, revision: 5, oldest: 0 });
     const client = await clientOfFakes(t, [
       { Query: (_, callback) => callback(null, { answer: { fields, ...answer } }) },

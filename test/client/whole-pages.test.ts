@@ -4,17 +4,17 @@ import { decodeQuery, encodeAnswer } from '../../src/machines/runtime/query.ts';
 import { clientOfFakes, type FakeServer } from '../fixtures/fake-servers.ts';
 import { checkPages } from './pages-check.ts';
 
-/* Whatever the servers do: a page of objects leaves none out and gives none another's number. */
+/* A journal page never has gaps or misnumbered entries, even if servers return faulty pages. */
 
 const lastSeq = 10;
 
 type Holding = {
   readonly id: string;
   readonly leads?: boolean;
-  /** The objects that it shows when it is asked for these; undefined: it says it cannot. */
+  /** The sequence numbers that the server returns, or undefined to refuse as unreadable. */
   readonly shows: (from: number, limit: number) => readonly number[] | undefined;
   readonly firstKept?: number;
-  /** How many objects it knows of. */
+  /** The server's last sequence number. */
   readonly last?: number;
 };
 
@@ -50,16 +50,16 @@ const followers = [
 ] as const;
 
 const leaders: readonly (readonly [title: string, shows: Holding['shows']])[] = [
-  ['says that it cannot read them', () => undefined],
-  ['leaves some out in the middle', (from, limit) => whole(from, limit).filter(n => n !== 5)],
-  ['begins too late', (from, limit) => whole(from, limit).slice(2)],
-  ['shows nothing, though there is something', () => []],
-  ['begins with another object', (_, limit) => whole(1, limit).map(n => n + 7)],
-  ['shows one twice', (from, limit) => whole(from, limit).flatMap(n => (n === 4 ? [4, 4] : [n]))],
+  ['cannot read the entries', () => undefined],
+  ['skips an entry', (from, limit) => whole(from, limit).filter(n => n !== 5)],
+  ['omits the first entries', (from, limit) => whole(from, limit).slice(2)],
+  ['wrongly returns an empty page', () => []],
+  ['returns the wrong range', (_, limit) => whole(1, limit).map(n => n + 7)],
+  ['duplicates an entry', (from, limit) => whole(from, limit).flatMap(n => (n === 4 ? [4, 4] : [n]))],
 ];
 
 for (const [title, shows] of leaders) {
-  test(`a leader that ${title}: the page comes whole from another server`, async t => {
+  test(`readEntries falls back to a follower when the leader ${title}`, async t => {
     const leader = fake({ id: 'n0', leads: true, shows });
     const client = await clientOfFakes(t, [leader, ...followers]);
     const page = await client.readEntries({ from: 2, limit: 6 }, 5000);
@@ -67,13 +67,13 @@ for (const [title, shows] of leaders) {
       page.entries.map(({ seq, data }) => [seq, Buffer.from(data).toString()]),
       [2, 3, 4, 5, 6, 7].map(seq => [seq, `{"n":${seq}}`]),
     );
-    // How far there are objects is said by the leader: the read stays linearizable.
+    // The bounds still come from the leader, so the read stays linearizable.
     t.is(page.server, 'n0');
     t.is(page.lastSeq, lastSeq);
   });
 }
 
-test('where no server has them whole, that is said, and nothing is shown', async t => {
+test('readEntries fails with unreadable when no server has a complete page', async t => {
   const client = await clientOfFakes(t, [
     fake({ id: 'n0', leads: true, shows: () => [] }),
     fake({ id: 'n1', shows: () => undefined }),
@@ -87,10 +87,10 @@ test('where no server has them whole, that is said, and nothing is shown', async
   if (!(error instanceof ClusterError)) return;
   t.is(error.code, 'unreadable');
   t.is(error.outcome, 'rejected');
-  t.regex(error.message, /n0 leaves out object 2; object 2 cannot be read here; n2 leaves out/);
+  t.regex(error.message, /n0 is missing journal entry 2; object 2 cannot be read here; n2 is missing/);
 });
 
-test('a server that knows more than the leader had told shows no more than that', async t => {
+test("entries from a follower are limited to the leader's last sequence number", async t => {
   const leader = fake({ id: 'n0', leads: true, shows: () => undefined, last: 6 });
   const client = await clientOfFakes(t, [leader, ...followers]);
   const page = await client.readEntries({ from: 4, limit: 100 }, 5000);
@@ -100,7 +100,7 @@ test('a server that knows more than the leader had told shows no more than that'
   );
 });
 
-test('the page of one server is whole, too, or refused', async t => {
+test('readEntriesAt rejects a page with a gap', async t => {
   const client = await clientOfFakes(t, [
     fake({ id: 'n0', leads: true, shows: whole }),
     fake({ id: 'n1', shows: (from, limit) => whole(from, limit).filter(n => n !== 3) }),
@@ -108,10 +108,10 @@ test('the page of one server is whole, too, or refused', async t => {
   const good = await client.readEntriesAt('n0', { from: 2, limit: 3 }, 5000);
   t.is(good.entries.length, 3);
   await t.throwsAsync(client.readEntriesAt('n1', { from: 2, limit: 3 }, 5000), {
-    message: 'n1 leaves out object 3',
+    message: 'n1 is missing journal entry 3',
   });
 });
 
-test('what is whole has no gap, and every page from which something was taken has one', t => {
+test('gap detection accepts complete pages and finds every missing entry', t => {
   t.is(checkPages(), undefined);
 });

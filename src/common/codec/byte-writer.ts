@@ -7,7 +7,7 @@ const shortMaxLength = 24;
 
 /** A value cannot be encoded because it violates the codec's constraints. */
 export class UnfitValue extends RangeError {
-  override readonly name = 'UnfitValue';
+  override readonly name = 'EncodeError';
 }
 
 /** A growable buffer for binary encoding. */

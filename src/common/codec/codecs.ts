@@ -210,7 +210,7 @@ export type Variant = { readonly code: number; readonly shape: Shape<unknown> };
 
 /** The input has an unknown variant code, probably written by a newer version. */
 export class UnknownKind extends MalformedBytes {
-  override readonly name = 'UnknownKind';
+  override readonly name = 'UnknownVariant';
 }
 
 /** Codec for a union of objects, discriminated by the field `tag`. */

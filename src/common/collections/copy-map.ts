@@ -1,8 +1,8 @@
 /**
- * The same entries in a new map, for one that entries pass through by the thousand.
+ * Copies a map, to reduce garbage collection work for maps with high turnover.
  *
- * Once V8 has moved a map to its old generation, it allocates every later table of that map there.
- * Discarded tables still point at their values, so every value that has passed through survives
- * until a full collection. A new map is young again, and its values die young.
+ * Once V8 promotes a map to the old generation, it allocates all its later hash tables there.
+ * Discarded tables still reference their values, which then survive until a full collection. A copy
+ * starts in the young generation again.
  */
 export const renewed = <Key, Value>(map: ReadonlyMap<Key, Value>): Map<Key, Value> => new Map(map);

@@ -15,9 +15,8 @@ import { Halves, insert, remove } from './btree-update.ts';
 import type { TreeWeigher } from './btree-weight.ts';
 
 /**
- * A sorted map whose versions share their parts: a B+ tree in which a change copies the nodes on
- * its path (Driscoll et al. 1989). Every version stays as it is for whoever holds it: the past can
- * be read, and a snapshot is written in peace while the newest version moves on.
+ * An immutable sorted map: a B+ tree with path copying (Driscoll et al. 1989). Old versions stay
+ * valid, which allows historical reads and writing a snapshot while updates continue.
  */
 export class PersistentMap<Value extends object> {
   readonly #root: Node<Value>;
@@ -30,7 +29,7 @@ export class PersistentMap<Value extends object> {
     return new PersistentMap<Value>(leafOf([], []));
   }
 
-  /** From entries in ascending order of their keys, faster than one by one. */
+  /** Bulk-loads entries, which must be sorted by key. */
   static fromSorted<Value extends object>(
     entries: Iterable<TreeEntry<Value>>,
   ): PersistentMap<Value> {
@@ -73,7 +72,7 @@ export class PersistentMap<Value extends object> {
     return made === this.#root ? this : new PersistentMap(lowered(made));
   }
 
-  /** With all of these, which ascend: faster than one by one. */
+  /** Returns a map with the entries added in bulk. They must be sorted by key. */
   withAll(entries: readonly TreeEntry<Value>[]): PersistentMap<Value> {
     const [first] = entries;
     if (first === undefined) return this;
@@ -84,13 +83,13 @@ export class PersistentMap<Value extends object> {
     return new PersistentMap(rootOf(insertAll(this.#trunk, coming, values)));
   }
 
-  /** Without all of these, which ascend: faster than one by one. */
+  /** Returns a map with the keys removed in bulk. They must be sorted. */
   withoutAll(keys: readonly string[]): PersistentMap<Value> {
     const [first] = keys;
     return keys.length === 1 && first !== undefined ? this.without(first) : this.extract(keys).rest;
   }
 
-  /** Without all of these, which ascend; and what was under those that were there. */
+  /** Like `withoutAll`, but also returns the removed entries. */
   extract(keys: readonly string[]): {
     readonly rest: PersistentMap<Value>;
     readonly taken: readonly TreeEntry<Value>[];
@@ -100,19 +99,19 @@ export class PersistentMap<Value extends object> {
     return { rest: taken.length === 0 ? this : new PersistentMap(rootOf(rest)), taken };
   }
 
-  /** Without the keys from `start` on and below `end`. */
+  /** Returns a map without the keys in `[start, end)`. */
   withoutRange(start: string, end: string): PersistentMap<Value> {
     if (this.count(start, end) === 0) return this;
     return new PersistentMap(rootOf(removeRange(this.#trunk, start, end)));
   }
 
-  /** How many keys there are from `start` on and below `end`; without `end`, to the last one. */
+  /** Counts the keys in `[start, end)`. Without `end`, there is no upper bound. */
   count(start: string, end?: string): number {
     const before = end === undefined ? this.size : rankOf(this.#root, end);
     return Math.max(0, before - rankOf(this.#root, start));
   }
 
-  /** Entries from the smallest key that is not below `start`, ascending. */
+  /** Yields the entries with keys from `start`, in ascending order. */
   *entries(start = ''): Generator<TreeEntry<Value>> {
     for (const { keys, values } of leavesFrom(this.#root, start)) {
       for (let place = lowerBound(keys, start); place < keys.length; place += 1) {
@@ -121,7 +120,7 @@ export class PersistentMap<Value extends object> {
     }
   }
 
-  /** What is under the keys from `start` on and below `end`: faster than entry by entry. */
+  /** Returns the values of the keys in `[start, end)`. Faster than iterating `entries`. */
   valuesIn(start: string, end: string): Value[] {
     const found: Value[] = [];
     for (const { keys, values } of leavesFrom(this.#root, start)) {
@@ -134,7 +133,7 @@ export class PersistentMap<Value extends object> {
     return found;
   }
 
-  /** Entries below `end`, or all, descending. */
+  /** Yields the entries with keys below `end` (default: all), in descending order. */
   *entriesBefore(end?: string): Generator<TreeEntry<Value>> {
     for (const { keys, values } of leavesBefore(this.#root, end)) {
       const places = end === undefined ? keys.length : lowerBound(keys, end);
@@ -145,8 +144,8 @@ export class PersistentMap<Value extends object> {
   }
 
   /**
-   * What is another thing than in an earlier version, or was not there, or is gone. What both share
-   * is not looked at: a few changes among very many entries are found at once.
+   * Yields the entries added, changed or removed since an earlier version. Shared subtrees are
+   * skipped, so the cost depends on the number of changes.
    */
   differences(before: PersistentMap<Value>): Generator<Difference<Value>> {
     return differencesOf(before.#root, this.#root);

@@ -1,24 +1,24 @@
 import { assert } from '../assert.ts';
 import type { MemoryCounter } from '../types.ts';
 
-/** Children, or items, of a node. */
+/** Number of slots per node. */
 const width = 64;
-/** Enough for every number up to 2^53. */
+/** Sufficient for keys up to 2^53. */
 const heightMax = 8;
-/** Numbers below a child of a node of each height; the items of the lowest are numbers. */
+/** Number of keys that one slot covers, indexed by the height of its node. */
 const spans = Array.from({ length: heightMax + 1 }, (_, height) => width ** height);
 /** Estimated memory of one node, and of a non-empty map with its root and its owner's indexes. */
 const nodeBytes = 620;
 const mapBytes = 1000;
 
-/** Below the lowest nodes there are items, below the others nodes. */
+/** The slots of a leaf hold items; those of other nodes hold child nodes. */
 type Node = {
-  /** Who may change it; for everybody else it stays as it is. */
+  /** Copy-on-write token. The node is mutable only while this matches the map's token. */
   owner: object;
   readonly below: unknown[];
-  /** Places that are taken. */
+  /** Number of occupied slots. */
   count: number;
-  /** No place before this one is taken. */
+  /** All slots before this index are empty. */
   first: number;
 };
 
@@ -30,17 +30,15 @@ const nodeOf = (owner: object): Node => ({
 });
 
 /**
- * A sorted map from whole numbers: a radix tree that is changed where it stands. Numbers may lie
- * far apart, and to take the first, which is what queues do, costs no more than to find any. To
- * hold it as it is costs nothing: whoever changes it later copies the nodes on the path first, each
- * once.
+ * A mutable sorted map with sparse integer keys, implemented as a radix tree. Finding the smallest
+ * key is as cheap as a lookup, which suits queues. Snapshots are O(1) through copy-on-write.
  */
 export class NumberedMap<Item> {
   #root: Node;
-  /** Of the root; the lowest nodes have 0. */
+  /** Height of the root; leaves have height 0. */
   #height = 0;
   #size = 0;
-  /** Nodes of another owner are held by somebody. */
+  /** Nodes with a different token belong to a snapshot and must be copied before a change. */
   #owner: object = {};
   readonly #memory: MemoryCounter | undefined;
 
@@ -96,7 +94,7 @@ export class NumberedMap<Item> {
     this.#remove(this.#root, this.#height, number);
   }
 
-  /** The least number and its item. */
+  /** The entry with the smallest key. */
   get first(): readonly [number: number, item: Item] | undefined {
     if (this.#size === 0) return undefined;
     let node = this.#root;
@@ -109,12 +107,12 @@ export class NumberedMap<Item> {
     }
   }
 
-  /** Ascending, from a number on. The map must not change meanwhile: see `hold`. */
+  /** Yields entries in ascending order. Use `snapshot` if the map may change during iteration. */
   entries(from = 0): Generator<readonly [number: number, item: Item]> {
     return entriesOf<Item>(this.#root, this.#height, from);
   }
 
-  /** All of it as it is now, whatever changes later. In O(1). */
+  /** Returns the current entries in O(1). Later changes to the map do not affect them. */
   hold(): Iterable<readonly [number: number, item: Item]> {
     this.#owner = {};
     return entriesOf<Item>(this.#root, this.#height, 0);
@@ -128,10 +126,10 @@ export class NumberedMap<Item> {
     }
     this.#root = above;
     this.#height += 1;
-    assert(this.#height <= heightMax, 'a number beyond 2^53');
+    assert(this.#height <= heightMax, 'radix map keys are below 2^53');
   }
 
-  /** The lowest node of a number, which may be changed; it is made when it is not there. */
+  /** Returns the mutable leaf for a key, creating or copying the nodes on its path. */
   #path(number: number): Node {
     let node = this.#own(this.#root);
     this.#root = node;
@@ -190,7 +188,7 @@ export class NumberedMap<Item> {
   }
 }
 
-/** Looks on from where it has looked last: so whoever takes all looks at each place once. */
+/** Finds the first occupied slot. The scan position is cached, so draining a node is linear. */
 function firstOf(node: Node): number {
   while (node.below[node.first] === undefined) node.first += 1;
   return node.first;

@@ -4,11 +4,11 @@ import type { ServerDescription } from '../../../src/client/cluster-client.ts';
 import type { Config, Fact, Member, Position, Term } from '../../../src/consensus/state/types.ts';
 import { at, fact, fresh, nodeId, threeServers, timings } from '../../consensus/fixtures.ts';
 
-/* What is said of the cluster, from what its servers say. */
+/* Expected cluster health for combinations of server states. */
 
 export type Told = Partial<ServerDescription> & {
   readonly own?: Partial<Fact>;
-  /** What the leader knows of it is so old. */
+  /** Age of this server's fact in the other servers' gossip maps. */
   readonly heardMs?: number;
   readonly member?: Partial<Member> | undefined;
   readonly isReachable?: boolean;
@@ -24,7 +24,7 @@ function factOf(id: string, own: Told['own'] = {}): Fact {
   return { ...fact(id, { term, ...standing }), role, ...own };
 }
 
-/** n0 leads; of the others it is told what is different about them. */
+/** Builds the view of a cluster led by n0, with overrides for each server. */
 export function viewOf(told: Readonly<Record<string, Told>>): ClusterView {
   const ids = Object.keys(told);
   const members = ids.map(
@@ -84,10 +84,10 @@ type Case = readonly [
 
 const awaited = { directoryId: undefined, isVoter: false };
 export const healthCases: readonly Case[] = [
-  ['all is well', { n0: {}, n1: {}, n2: {} }, 'GREEN', /^all 3 servers take part$/, 1],
-  ['five servers', { n0: {}, n1: {}, n2: {}, n3: {}, n4: {} }, 'GREEN', /^all 5 servers/, 2],
-  ['two servers', { n0: {}, n1: {} }, 'GREEN', /^all 2 servers take part$/, 0],
-  ['one server', { n0: {} }, 'GREEN', /^the server takes part$/, 0],
+  ['three healthy servers are GREEN', { n0: {}, n1: {}, n2: {} }, 'GREEN', /^all 3 servers are healthy$/, 1],
+  ['five servers tolerate two failures', { n0: {}, n1: {}, n2: {}, n3: {}, n4: {} }, 'GREEN', /^all 5 servers/, 2],
+  ['two servers tolerate no failure', { n0: {}, n1: {} }, 'GREEN', /^all 2 servers are healthy$/, 0],
+  ['a single server is GREEN', { n0: {} }, 'GREEN', /^the server is healthy$/, 0],
   [
     'a server is down',
     { n0: {}, n1: {}, n2: { isReachable: false, heardMs: longAgoMs } },
@@ -96,66 +96,66 @@ export const healthCases: readonly Case[] = [
     0,
   ],
   [
-    'a server is cut off from all others, and answers us',
+    'a server is partitioned from its peers but reachable by the client',
     { n0: {}, n1: {}, n2: { heardMs: longAgoMs } },
     'YELLOW',
-    /^n2 is cut off from n0, which leads$/,
+    /^n2 is partitioned from the leader n0$/,
     0,
   ],
   [
-    'a server speaks, and has seen no round of the leader for long',
+    'a server gossips but has seen no recent heartbeat round',
     { n0: {}, n1: {}, n2: { own: { seenAgeMs: longAgoMs } } },
     'YELLOW',
-    /^n2 is cut off/,
+    /^n2 is partitioned/,
     0,
   ],
   [
     'a server is in another term',
     { n0: {}, n1: {}, n2: { own: { term: 4 as Term } } },
     'YELLOW',
-    /^n2 is cut off/,
+    /^n2 is partitioned/,
     0,
   ],
   [
-    'only we cannot reach a server',
+    'a server is unreachable only from the client',
     { n0: {}, n1: {}, n2: { isReachable: false } },
     'YELLOW',
     /^n2 cannot be reached from here$/,
     1,
   ],
   [
-    'a replaced server is awaited, and two of three vote',
+    'a replacement server has not started yet',
     { n0: {}, n1: {}, n2: { member: awaited, isReachable: false, heardMs: longAgoMs } },
     'YELLOW',
-    /^n2 is awaited at localhost:2$/,
+    /^n2 has not started yet at localhost:2$/,
     0,
   ],
   [
-    'a server catches up',
+    'a learner is catching up',
     { n0: {}, n1: {}, n2: {}, n3: { member: { isVoter: false } } },
     'YELLOW',
-    /^n3 catches up$/,
+    /^n3 is catching up$/,
     1,
   ],
   [
     'a server has lost its disk',
     { n0: {}, n1: {}, n2: { own: { role: 'fresh' }, heardMs: longAgoMs } },
     'YELLOW',
-    /^n2 takes no part \(another data directory\)$/,
+    /^n2 is not participating \(unexpected data directory\)$/,
     0,
   ],
   [
     'a server has lost a part of its log',
     { n0: {}, n1: {}, n2: { isRecovering: true } },
     'YELLOW',
-    /^n2 has lost a part of its log/,
+    /^n2 is recovering lost log entries/,
     0,
   ],
   [
-    'a disk does not keep up',
+    'a disk has stalled',
     { n0: {}, n1: {}, n2: { own: { isDiskStalled: true } } },
     'YELLOW',
-    /^n2 has a disk that does not keep up$/,
+    /^n2 has a stalled disk$/,
     0,
   ],
   [
@@ -166,21 +166,21 @@ export const healthCases: readonly Case[] = [
     0,
   ],
   [
-    'files are damaged',
+    'files are corrupt',
     { n0: {}, n1: { damagedFiles: ['a', 'b', 'c', 'd', 'e'] }, n2: {} },
     'YELLOW',
-    /^n1 has damage in its files \(a, b, c and 2 more\)$/,
+    /^n1 has corrupt files \(a, b, c and 2 more\)$/,
     1,
   ],
   [
-    'a server has other timings',
+    'a server has different timing settings',
     { n0: {}, n1: {}, n2: { own: { timing: { ...timings, leaseMs: 77 } } } },
     'YELLOW',
-    /^n2 has other timings than the leader \(leaseMs 77 instead of \d+\)$/,
+    /^n2 has different timing settings from the leader \(leaseMs 77 instead of \d+\)$/,
     1,
   ],
   [
-    'what two have in common is said once',
+    'servers with the same problem are grouped',
     {
       n0: {},
       n1: {},
@@ -193,21 +193,21 @@ export const healthCases: readonly Case[] = [
     0,
   ],
   [
-    'a leader that no majority follows',
+    'the leader has no quorum',
     { n0: {}, n1: { heardMs: longAgoMs }, n2: { heardMs: longAgoMs } },
     'RED',
-    /^n0 leads, and no majority follows it; n1, n2 are cut off from n0/,
+    /^the leader n0 has no quorum; n1, n2 are partitioned from the leader n0/,
     0,
   ],
   [
-    'a leader that we cannot reach',
+    'the client cannot reach the leader',
     { n0: { isReachable: false }, n1: {}, n2: {} },
     'RED',
-    /^n0 leads, but cannot be reached from here/,
+    /^the leader n0 cannot be reached from here/,
     0,
   ],
   [
-    'nobody is there',
+    'no server is reachable',
     { n0: { isReachable: false }, n1: { isReachable: false } },
     'RED',
     /^there is no leader/,
@@ -215,7 +215,7 @@ export const healthCases: readonly Case[] = [
   ],
 ];
 
-/** The first case of which something else is said. */
+/** Returns the title of the first failing case, if any. */
 export function checkHealth(): string | undefined {
   const wrong = healthCases.find(([, told, health, reason, survives]) => {
     const view = viewOf(told);

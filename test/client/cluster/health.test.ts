@@ -13,38 +13,37 @@ for (const [title, told, health, reason, survives] of healthCases) {
   });
 }
 
-test('the sentence says how many more may fail', t => {
+test('the health summary states how many more servers may fail', t => {
   const three = viewOf({ n0: {}, n1: {}, n2: {} });
-  t.is(healthSentence(three), 'GREEN: all 3 servers take part; 1 may fail');
+  t.is(healthSentence(three), 'GREEN: all 3 servers are healthy; 1 may fail');
   const two = viewOf({ n0: {}, n1: {}, n2: { heardMs: longAgoMs, isReachable: false } });
   t.is(healthSentence(two), 'YELLOW: n2 cannot be reached; no more server may fail');
 });
 
-test('what a file wants and has not got stands under changes, once for all who share it', t => {
+test('a pending change reported by several servers is listed once', t => {
   const openChanges = ['the configuration file wants n3 removed: refused, there is no majority'];
   const { changes } = viewOf({ n0: { openChanges }, n1: { openChanges }, n2: {} });
-  t.deepEqual(changes, [`${openChanges[0]} (says n0, n1)`]);
+  t.deepEqual(changes, [`${openChanges[0]} (reported by n0, n1)`]);
 });
 
-test('a server that is to go says for whom it waits', t => {
+test('a pending removal names the servers that block it', t => {
   const leaving = { isLeaving: true };
   const waits = viewOf({ n0: {}, n1: { member: leaving }, n2: { heardMs: longAgoMs } });
-  t.deepEqual(waits.changes, ['n1 leaves once n2 can follow again']);
+  t.deepEqual(waits.changes, ['n1 will be removed once n2 can reach the leader']);
   t.deepEqual(viewOf({ n0: {}, n1: { member: leaving }, n2: {} }).changes, ['n1 is leaving']);
 });
 
-test('a newcomer of an older version is told that a newer one has to be started', t => {
+test("a joining server below the cluster's feature level is reported as needing an upgrade", t => {
   const awaited = { isVoter: false, directoryId: undefined };
   const added = viewOf({ n0: { commandLevel: 2 }, n1: {}, n2: { member: awaited } });
   t.deepEqual(added.changes, [
-    'n2 was added, but its version knows the commands up to level 1 only, and level 2 is in use: ' +
-      'start a newer version there',
+    'n2 was added, but supports only feature level 1 and the cluster uses level 2: ' + 'upgrade that server',
   ]);
   const same = viewOf({ n0: { commandLevel: 1 }, n1: {}, n2: { member: awaited } });
-  t.deepEqual(same.changes, ['n2 was added: it is awaited at localhost:2']);
+  t.deepEqual(same.changes, ['n2 was added: waiting for it to start at localhost:2']);
 });
 
-test('when nobody answers, nobody is called no member', t => {
+test('membership is unknown when no server responds', t => {
   const servers = ['n0', 'n1'].map((id, place) => ({ id, host: 'localhost', port: 1 + place }));
   const { health, reason, members } = joinViews(servers, []);
   t.is(health, 'RED');

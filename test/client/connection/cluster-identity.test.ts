@@ -3,18 +3,18 @@ import { ClusterIdentity } from '../../../src/client/connection/cluster-identity
 
 const servers = ['n0', 'n1', 'n2'];
 
-test('one address of another cluster does not lead a client astray', t => {
+test('one server of another cluster does not determine the cluster ID', t => {
   const identity = new ClusterIdentity('name');
   t.deepEqual(identity.cluster, { clusterName: 'name', clusterId: '' });
   identity.told('n1', 'other');
-  t.false(identity.decide(servers, false), 'the first that answers is no majority');
+  t.false(identity.decide(servers, false), 'the first response is not a majority');
   identity.told('n0', 'ours');
   identity.told('n2', 'ours');
   t.true(identity.decide(servers, false));
   t.is(identity.cluster.clusterId, 'ours');
 });
 
-test('when not all can be asked, what is there decides, and a majority corrects it later', t => {
+test('a minority sets a provisional cluster ID, which a majority can correct', t => {
   const identity = new ClusterIdentity('name');
   identity.told('n1', 'other');
   t.true(identity.decide(servers, true));
@@ -26,7 +26,7 @@ test('when not all can be asked, what is there decides, and a majority corrects 
   t.is(identity.cluster.clusterId, 'ours');
 });
 
-test('servers that are listed no more have no say', t => {
+test('cluster IDs reported by servers that are no longer listed are ignored', t => {
   const identity = new ClusterIdentity('name');
   identity.told('n7', 'old');
   identity.told('n8', 'old');

@@ -4,7 +4,7 @@ import { LeaderFinder } from '../../../src/client/connection/leader-finder.ts';
 type Answer = { readonly description: { readonly leadsTerm?: number; readonly facts: [] } };
 type Question = { readonly leadsWithinMs: number; readonly reply: (leadsTerm?: number) => void };
 
-/** Servers that are asked whether they lead, and answer when the test does. */
+/** Creates a finder over fake servers whose probes the test answers. */
 function servers(ids: readonly string[]): { finder: LeaderFinder; asked: Map<string, Question> } {
   const asked = new Map<string, Question>();
   const connections = ids.map(id => ({
@@ -19,19 +19,19 @@ function servers(ids: readonly string[]): { finder: LeaderFinder; asked: Map<str
   return { finder: new LeaderFinder({ connections } as never), asked };
 }
 
-test('whoever finds no leader hears of the next one from itself, as soon as it is elected', async t => {
+test('after a failed search, the finder long-polls and returns the election winner at once', async t => {
   const { finder, asked } = servers(['n0', 'n1']);
   const first = finder.find();
   t.deepEqual(
     [...asked.values()].map(({ leadsWithinMs }) => leadsWithinMs),
     [0, 0],
-    'what is there is told at once',
+    'the first search does not long-poll',
   );
   for (const { reply } of asked.values()) reply();
-  t.truthy(await first, 'one that says why it takes nothing');
+  t.truthy(await first, 'a non-leader is returned as a fallback');
 
   const second = finder.find();
   t.true([...asked.values()].every(({ leadsWithinMs }) => leadsWithinMs > 0));
   asked.get('n1')?.reply(7);
-  t.is((await second)?.id, 'n1', 'nobody waits for the other one');
+  t.is((await second)?.id, 'n1', 'the finder does not wait for n0');
 });

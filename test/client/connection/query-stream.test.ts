@@ -7,7 +7,7 @@ const query = { name: 'keys.range' };
 const cluster = { clusterId: 'an-id', clusterName: 'test' };
 const answer = (server: string) => ({ answer: { view: { server } } });
 
-/** A stream that keeps what is written, and says what it is told to. */
+/** A fake gRPC call that records writes and replies on demand. */
 class FakeCall extends EventEmitter {
   readonly messages: QueriesRequest[] = [];
   write(message: QueriesRequest): void {
@@ -17,7 +17,7 @@ class FakeCall extends EventEmitter {
   cancel(): void {
     this.emit('error', new Error('cancelled'));
   }
-  /** Answers the queries of the last message, in the order that is wanted. */
+  /** Replies to the queries of the last message in the given order. */
   answerLast(inOrder: (ids: readonly number[]) => readonly number[]): void {
     const ids = (this.messages.at(-1)?.queries ?? []).map(({ id }) => Number(id));
     const replies = inOrder(ids).map(id => ({ id, reply: answer(`n${id}`) }));
@@ -37,7 +37,7 @@ function streamOfFakes() {
   return { stream, calls, written };
 }
 
-test('queries of a turn share a message, and each gets its own answer', async t => {
+test('queries of one event-loop iteration share a message and get their own replies', async t => {
   const { stream, calls, written } = streamOfFakes();
   const asked = [1, 2, 3].map(() => stream.ask(query, 10_000));
   await written();
@@ -48,7 +48,7 @@ test('queries of a turn share a message, and each gets its own answer', async t 
   t.deepEqual(servers, ['n1', 'n2', 'n3']);
 });
 
-test('with the stream those fail who wait for an answer on it, and the next one opens another', async t => {
+test('a stream failure rejects sent queries, and unsent queries open a new stream', async t => {
   const { stream, calls, written } = streamOfFakes();
   const lost = stream.ask(query, 10_000);
   await written();
@@ -61,11 +61,11 @@ test('with the stream those fail who wait for an answer on it, and the next one 
   t.is((await unsent).answer?.view?.server, 'n2');
 });
 
-test('an answer that comes too late is for nobody, and harms nobody', async t => {
+test('a reply after the timeout is ignored and does not affect later queries', async t => {
   const { stream, calls, written } = streamOfFakes();
   const late = stream.ask(query, 1);
   await written();
-  await t.throwsAsync(late, { message: 'no answer in time' });
+  await t.throwsAsync(late, { message: 'the query timed out' });
   calls[0]?.answerLast(ids => ids);
   const next = stream.ask(query, 10_000);
   await written();

@@ -10,7 +10,7 @@ import { until } from '../../fixtures/until.ts';
 
 const host = '127.0.0.1';
 
-test('as many watches as a connection has room for keep nothing else waiting', async t => {
+test('watches at the HTTP/2 stream limit do not block other calls', async t => {
   const [port = 0] = await freePorts(1);
   let watches = 0;
   const Watch: ClientToServerHandlers['Watch'] = call => {
@@ -28,7 +28,7 @@ test('as many watches as a connection has room for keep nothing else waiting', a
   for (let count = 0; count < streamsMax + 1; count += 1) {
     connection.watch('keys', Buffer.alloc(0), 0).on('error', () => undefined);
   }
-  await until('all that have room are open', () => watches === streamsMax);
+  await until('the stream limit is reached', () => watches === streamsMax);
   t.is((await connection.describe(10_000)).refused?.detail, 'it works');
 });
 

@@ -58,7 +58,7 @@ function jobOnItsWay(refusals: ClusterError[] = []) {
 
 export const jobClaimsCases: readonly Case[] = [
   {
-    title: 'a job that arrives on the first stream costs no further entry',
+    title: 'a job delivered without a reconnect needs no extra log entry',
     play: async () => {
       const { log, claimed, arrive } = jobOnItsWay();
       const { appliedIndex } = log.state;
@@ -68,7 +68,7 @@ export const jobClaimsCases: readonly Case[] = [
     },
   },
   {
-    title: 'a job that arrives after a cut comes with a whole lease',
+    title: 'a job delivered after a partition has its lease renewed',
     play: async () => {
       const { claimed, job, reconnect, arrive, passSeconds } = jobOnItsWay();
       passSeconds(25);
@@ -90,7 +90,7 @@ export const jobClaimsCases: readonly Case[] = [
     },
   },
   {
-    title: 'a client server that stops gives back the jobs on their way to it, and takes no more',
+    title: 'drain releases jobs in flight and rejects new claims',
     play: async () => {
       const { claims, claimed, job, arrive } = jobOnItsWay();
       const drained = claims.drain(60_000);
@@ -102,7 +102,7 @@ export const jobClaimsCases: readonly Case[] = [
     },
   },
   {
-    title: 'it also gives back those whose leases it was just renewing',
+    title: 'drain releases jobs whose leases are being renewed',
     play: async () => {
       const { claims, claimed, job, reconnect, arrive } = jobOnItsWay();
       reconnect();
@@ -112,7 +112,7 @@ export const jobClaimsCases: readonly Case[] = [
     },
   },
   {
-    title: 'a renewal waits for room in a client that is full',
+    title: 'a lease renewal is retried when the client is overloaded',
     play: async () => {
       const { claimed, reconnect, arrive } = jobOnItsWay([new ClusterError('overloaded', 'full')]);
       reconnect();

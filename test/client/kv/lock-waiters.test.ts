@@ -3,7 +3,7 @@ import type { ClusterClient } from '../../../src/client/cluster-client.ts';
 import { LockLine } from '../../../src/client/kv/lock-waiters.ts';
 import { ClusterError } from '../../../src/common/errors/cluster-error.ts';
 
-/** A cluster that gives the lock when it is told to, and whose watches can be ended. */
+/** A fake cluster in which the test grants the lock and ends watches. */
 function fakeCluster() {
   let found: object | undefined;
   let isDown = false;
@@ -46,11 +46,11 @@ const place = {
 const waiting = { waitMs: 20_000, signal: new AbortController().signal };
 const forgotten = new ClusterError('forgotten', 'no longer kept');
 
-test('who waits keeps its place though what its watch has missed is no longer kept', async t => {
+test('a waiter gets a lock that was granted while its watch revision was compacted', async t => {
   const { line, begunAt, give, end, fail } = fakeCluster();
   const turn = line.wait(place, waiting);
   await new Promise(resolve => setImmediate(resolve));
-  // While nobody leads, and so nobody can be asked, it is given at last.
+  // The lock is granted while the client cannot reach a leader.
   fail(true);
   give();
   end(forgotten);
@@ -59,7 +59,7 @@ test('who waits keeps its place though what its watch has missed is no longer ke
   t.deepEqual(begunAt, [5, 90]);
 });
 
-test('who waits is told of what a watch cannot get over', async t => {
+test('a waiter is rejected when its watch fails permanently', async t => {
   const { line, end } = fakeCluster();
   const turn = line.wait(place, waiting);
   await new Promise(resolve => setImmediate(resolve));

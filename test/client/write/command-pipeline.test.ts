@@ -8,7 +8,7 @@ import { flightCases } from '../flight-cases.ts';
 
 type Transact = Extract<Command, { type: 'transact' }>;
 
-test('a refused message comes again behind its successor; nothing of it is forgotten', async t => {
+test('a refused command is resent with its sequence number and holds back ackedBelow', async t => {
   const seen: Transact[] = [];
   let acks: { write(reply: object): void } | undefined;
   const result = encodeResult({ type: 'done', succeeded: true, answers: [] });
@@ -21,7 +21,7 @@ test('a refused message comes again behind its successor; nothing of it is forgo
       PutEntries: call => {
         call.on('data', ({ requestId, commands }: { requestId: number; commands: Buffer[] }) => {
           seen.push(...commands.map(command => decodeCommand(command) as Transact));
-          // Only when the next one is on its way.
+          // Refuse the first message only after the second has arrived.
           if (requestId === 2) {
             call.write({ requestId: 1, refused: { reason: 'REFUSAL_OVERLOADED' } });
           }
@@ -34,12 +34,12 @@ test('a refused message comes again behind its successor; nothing of it is forgo
     client.transact(only(append(name, 1, '[{}]')), { timeoutMs: 30_000 }).catch(() => undefined);
   };
   put('a');
-  await until('the first', () => seen.length === 1);
+  await until('the first put arrives', () => seen.length === 1);
   put('b');
-  await until('the second, and the first again', () => seen.length === 3);
+  await until('the second put and the retry arrive', () => seen.length === 3);
   put('c');
   put('d');
-  await until('what came then', () => seen.length === 4);
+  await until('the last batch arrives', () => seen.length === 4);
   t.deepEqual(
     seen.map(({ items }) => items.map(({ sequence }) => sequence)),
     [[1], [2], [1], [3, 4]],

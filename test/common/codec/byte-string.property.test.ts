@@ -6,7 +6,7 @@ import {
   endOfPrefix,
 } from '../../../src/common/codec/byte-string.ts';
 
-/** Bytes of which many are 255. */
+/** Byte strings biased towards 254 and 255. */
 const bytes = fc
   .array(fc.oneof(fc.constant(255), fc.constant(254), fc.integer({ min: 0, max: 255 })), {
     maxLength: 5,
@@ -15,7 +15,7 @@ const bytes = fc
 
 const isBelow = (key: ByteString, end: ByteString): boolean => end === '' || key < end;
 
-test('the keys from a prefix on and below its end are those that begin with it', t => {
+test('the range from a prefix to endOfPrefix contains exactly the keys with that prefix', t => {
   const property = fc.property(bytes, bytes, (prefix, key) => {
     const isWithin = key >= prefix && isBelow(key, endOfPrefix(prefix));
     t.is(isWithin, key.startsWith(prefix));

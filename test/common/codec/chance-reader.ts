@@ -1,13 +1,13 @@
 import { ByteReader, MalformedBytes } from '../../../src/common/codec/byte-reader.ts';
 import type { Shape } from '../../../src/common/codec/codec.ts';
 
-/** Numbers that begin or end something: lengths, words, codes, and the greatest that there are. */
+/** Boundary values for lengths, codes and integers. */
 const counts = [0, 0, 1, 1, 1, 2, 2, 3, 4, 5, 127, 128, 1000, 2 ** 32, Number.MAX_SAFE_INTEGER];
 const floats = [0, 1.5, -3, 1e300];
 const texts = ['a', 'text/plain', 'ü€😀', 'a longer one: '.repeat(8), ''];
 const attemptsMax = 50_000;
 
-/** Finds by chance what it is asked for: so whatever a shape can read comes about. */
+/** A reader that returns random primitives, which turns any codec into a value generator. */
 class ChanceReader extends ByteReader {
   #seed: number;
 
@@ -16,7 +16,7 @@ class ChanceReader extends ByteReader {
     this.#seed = seed;
   }
 
-  /** Numbers from 0 to below `end` (mulberry32). */
+  /** Returns a random integer in `[0, end)` (mulberry32). */
   #below(end: number): number {
     this.#seed = (this.#seed + 0x6d2b79f5) | 0;
     let mixed = Math.imul(this.#seed ^ (this.#seed >>> 15), 1 | this.#seed);
@@ -28,7 +28,7 @@ class ChanceReader extends ByteReader {
     return 4;
   }
 
-  /** A flag, most of the time: a shape with many would otherwise hardly ever come about. */
+  /** Mostly 0 or 1; otherwise codecs with many booleans would rarely get a valid value. */
   override byte(): number {
     return this.#below(this.#below(10) === 0 ? 9 : 2);
   }
@@ -42,7 +42,7 @@ class ChanceReader extends ByteReader {
   }
 
   override raw(sizeBytes: number): Buffer {
-    if (sizeBytes > 2000) throw new MalformedBytes('more than chance gives');
+    if (sizeBytes > 2000) throw new MalformedBytes('too many random bytes requested');
     return Buffer.from(Array.from({ length: sizeBytes }, () => this.#below(256)));
   }
 
@@ -52,12 +52,12 @@ class ChanceReader extends ByteReader {
 
   override utf8(maxBytes: number): string {
     const text = texts[this.#below(texts.length)] ?? '';
-    if (Buffer.byteLength(text) > maxBytes) throw new MalformedBytes('a text that is too long');
+    if (Buffer.byteLength(text) > maxBytes) throw new MalformedBytes('random string too long');
     return text;
   }
 }
 
-/** Some value of a shape, the same for the same seed. */
+/** Generates a valid value for a codec, deterministically from the seed. */
 export function valueBySeed<Value>(shape: Shape<Value>, seed: number): Value {
   const reader = new ChanceReader(seed);
   for (let attempt = 0; attempt < attemptsMax; attempt += 1) {
@@ -67,5 +67,5 @@ export function valueBySeed<Value>(shape: Shape<Value>, seed: number): Value {
       if (!(error instanceof MalformedBytes)) throw error;
     }
   }
-  throw new Error('chance finds no value of the shape');
+  throw new Error('cannot generate a valid value for the codec');
 }

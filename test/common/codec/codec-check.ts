@@ -4,7 +4,7 @@ import { valueBySeed } from './chance-reader.ts';
 
 const bytesPerValueMax = 300;
 
-/** What the bytes stand for, in bytes again; undefined when they are refused. */
+/** Decodes and re-encodes the bytes as hex. Returns undefined if they are malformed. */
 function again(shape: Shape<unknown>, bytes: Uint8Array): string | undefined {
   try {
     return encode(shape, decode(shape, bytes)).toString('hex');
@@ -14,23 +14,23 @@ function again(shape: Shape<unknown>, bytes: Uint8Array): string | undefined {
   }
 }
 
-/** Whatever the bytes are, they are refused, or are the one way to write what they stand for. */
+/** Returns a failure message unless the bytes are rejected or are a canonical encoding. */
 export function wrongOfBytes(shape: Shape<unknown>, bytes: Uint8Array): string | undefined {
   const hex = Buffer.from(bytes).toString('hex');
   const written = again(shape, bytes);
-  return written === undefined || written === hex ? undefined : `${hex} is written as ${written}`;
+  return written === undefined || written === hex ? undefined : `${hex} re-encodes as ${written}`;
 }
 
-/** What is wrong with how a value of the shape is written; undefined when nothing was found. */
+/** Checks a random value's round trip and corrupted encodings. Returns the first failure. */
 export function wrongOfValue(shape: Shape<unknown>, seed: number): string | undefined {
   const bytes = encode(shape, valueBySeed(shape, seed));
   const hex = bytes.toString('hex');
-  if (again(shape, bytes) !== hex) return `${hex} is not read as it was written`;
+  if (again(shape, bytes) !== hex) return `${hex} does not round-trip`;
   for (let length = 0; length < Math.min(bytes.length, bytesPerValueMax); length += 1) {
     if (again(shape, bytes.subarray(0, length)) !== undefined)
-      return `${hex} is whole at ${length}`;
+      return `${hex} still decodes when truncated to ${length} bytes`;
   }
-  if (again(shape, Buffer.concat([bytes, Buffer.of(0)])) !== undefined) return `${hex} has no end`;
+  if (again(shape, Buffer.concat([bytes, Buffer.of(0)])) !== undefined) return `${hex} decodes with a trailing byte`;
   return wrongOfFlips(shape, bytes, seed);
 }
 

@@ -44,7 +44,7 @@ const shapes: Readonly<Record<string, Shape<unknown>>> = {
 };
 
 for (const [name, shape] of Object.entries(shapes)) {
-  test(`${name}: what was written is read again, and no other bytes stand for it`, t => {
+  test(`${name} codec: values round-trip and have exactly one encoding`, t => {
     fc.assert(
       fc.property(fc.integer(), seed => {
         t.is(wrongOfValue(shape, seed), undefined);
@@ -59,7 +59,7 @@ for (const [name, shape] of Object.entries(shapes)) {
   });
 }
 
-test('numbers, texts and bytes of any size and content come back', t => {
+test('arbitrary numbers, strings and bytes round-trip', t => {
   const all = fields({ n: integer, f: float, t: text({ max: 1e6 }), b: byteString() });
   const value = fc.record({
     n: fc.maxSafeInteger().map(n => n + 0),
@@ -74,7 +74,7 @@ test('numbers, texts and bytes of any size and content come back', t => {
   );
 });
 
-test('an identifier that is a UUID takes 17 bytes, and comes back as it was', t => {
+test('a UUID identifier encodes to 17 bytes and round-trips', t => {
   const shape = identifier({ max: 100 });
   fc.assert(
     fc.property(fc.uuid(), uuid => {
@@ -87,7 +87,7 @@ test('an identifier that is a UUID takes 17 bytes, and comes back as it was', t 
   );
 });
 
-test('what no reader would read is not written', t => {
+test('encode rejects values that decode would reject', t => {
   const refused: readonly (readonly [Shape<never>, unknown])[] = [
     [count() as never, -1],
     [count() as never, 1.5],
@@ -112,11 +112,11 @@ test('what no reader would read is not written', t => {
   for (const [place, [shape, value]] of refused.entries()) {
     t.throws(() => encode(shape, value as never), { instanceOf: RangeError }, `${place}`);
   }
-  // And whoever encodes next is not in its way.
+  // A failed encode must not leave bytes in the shared writer.
   t.deepEqual([...encode(count(), 300)], [0xac, 0x02]);
 });
 
-test('a length that was forged is refused before anything is reserved for it', t => {
+test('a forged length is rejected before memory is allocated', t => {
   const forged = encode(count(), 2 ** 40);
   const before = process.memoryUsage();
   for (const shape of [
@@ -134,14 +134,14 @@ test('a length that was forged is refused before anything is reserved for it', t
   t.true(after.heapTotal + after.external - before.heapTotal - before.external < 32 * 1024 * 1024);
 });
 
-test('a kind that is not known is told apart from damage', t => {
+test('an unknown variant code is distinguished from corruption', t => {
   t.throws(() => decode(shapes['oneOf'] as Shape<unknown>, Buffer.of(3, 1)), {
     instanceOf: UnknownKind,
-    message: 'a is of the unknown kind 3',
+    message: 'unknown is code 3',
   });
 });
 
-test('bytes that are encoded do not change when others are', t => {
+test('a later encode does not overwrite an earlier result', t => {
   const first = encode(byteString(), 'first' as never);
   encode(byteString(), 'other' as never);
   t.is(decode(byteString(), first), 'first' as never);

@@ -5,7 +5,7 @@ import { splitJsonArray } from '../../../src/common/codec/split-json-array.ts';
 const text = (bytes: Uint8Array): string => new TextDecoder().decode(bytes);
 const split = (json: string): string[] => splitJsonArray(new TextEncoder().encode(json)).map(text);
 
-test('elements come out as they were written', t => {
+test('splitJsonArray returns elements verbatim', t => {
   t.deepEqual(split(' [ {"a" : "x,]\\"}" } , {"n":12345678901234567890} ]\n'), [
     '{"a" : "x,]\\"}" }',
     '{"n":12345678901234567890}',
@@ -14,7 +14,7 @@ test('elements come out as they were written', t => {
   t.deepEqual(split('[[1,2],{"a":[{}]}]'), ['[1,2]', '{"a":[{}]}']);
 });
 
-test('whatever is written, splitting and parsing gives the same as parsing', t => {
+test('splitJsonArray agrees with JSON.parse for arbitrary arrays', t => {
   t.notThrows(() =>
     fc.assert(
       fc.property(fc.array(fc.jsonValue()), fc.nat(3), (values, indent) => {
@@ -29,7 +29,7 @@ test('whatever is written, splitting and parsing gives the same as parsing', t =
   );
 });
 
-test('strings end where they end, however long they are and whatever is escaped in them', t => {
+test('splitJsonArray handles long strings with escaped quotes and backslashes', t => {
   const strings = fc.string({
     unit: fc.constantFrom('x', '"', '\\', ','),
     minLength: 20,

@@ -17,7 +17,7 @@ const after = (map: PersistentMap<Item>, { key, number }: Change): PersistentMap
 const sorted = (model: ReadonlyMap<string, Item>): [string, Item][] =>
   [...model].sort(([a], [b]) => (a < b ? -1 : 1));
 
-test('it does what a map does, in the order of the keys, and no version ever changes', t => {
+test('PersistentMap behaves like a sorted Map, and old versions never change', t => {
   const changes = fc.array(change, { maxLength: 400, size: 'max' });
   const property = fc.property(changes, fc.string({ maxLength: 2 }), (plan, start) => {
     let map = PersistentMap.empty<Item>();
@@ -43,7 +43,7 @@ test('it does what a map does, in the order of the keys, and no version ever cha
   fc.assert(property, { numRuns: 100 });
 });
 
-test('a map made from sorted entries is the same as one made step by step', t => {
+test('fromSorted builds a map whose entries can all be read and removed', t => {
   const entries = Array.from(
     { length: 5000 },
     (_, number) => [String(number).padStart(5, '0'), { number }] as const,
@@ -57,7 +57,7 @@ test('a map made from sorted entries is the same as one made step by step', t =>
   t.deepEqual([...emptied.entries()], []);
 });
 
-test('many keys go at once as they would go one by one, and the version before stays', t => {
+test('withoutAll removes the given keys and leaves the old version unchanged', t => {
   const names = fc.uniqueArray(fc.string({ maxLength: 3 }), { maxLength: 1500, size: 'max' });
   const property = fc.property(names, fc.double({ min: 0, max: 1, noNaN: true }), (all, share) => {
     let map = PersistentMap.empty<Item>();
@@ -70,7 +70,7 @@ test('many keys go at once as they would go one by one, and the version before s
     t.deepEqual([...rest.entries()], kept);
     t.is(rest.size, kept.length);
     t.deepEqual([...map.entries()], ascending);
-    // It goes on as a map does.
+    // The resulting tree must support further updates.
     const [first = 'a'] = gone;
     const again = rest.with(first, { number: -1 });
     t.deepEqual(again.get(first), { number: -1 });
@@ -83,7 +83,7 @@ test('many keys go at once as they would go one by one, and the version before s
   fc.assert(property, { numRuns: 60 });
 });
 
-test('many entries come at once as they would come one by one', t => {
+test('withAll is equivalent to inserting the entries one by one', t => {
   const names = fc.uniqueArray(fc.string({ maxLength: 3 }), { maxLength: 1500, size: 'max' });
   const property = fc.property(names, names, (first, second) => {
     let map = PersistentMap.empty<Item>();
@@ -102,11 +102,11 @@ test('many entries come at once as they would come one by one', t => {
   fc.assert(property, { numRuns: 60 });
 });
 
-test('a range is counted, and read from both ends, as it would be one by one', t => {
+test('range counts and iteration in both directions match a reference model', t => {
   t.is(checkCounts(60), undefined);
 });
 
-test('what two versions do not share is found without looking at the rest', t => {
+test('differences yields exactly the entries that changed between two versions', t => {
   const changes = fc.array(change, { maxLength: 60 });
   const names = fc.uniqueArray(fc.string({ maxLength: 2 }), { maxLength: 1500, size: 'max' });
   const property = fc.property(names, changes, (first, plan) => {
@@ -126,7 +126,7 @@ test('what two versions do not share is found without looking at the rest', t =>
   fc.assert(property, { numRuns: 60 });
 });
 
-test('a range goes at once as it would go one by one, and the version before stays', t => {
+test('withoutRange removes the range and leaves the old version unchanged', t => {
   const names = fc.uniqueArray(fc.string({ maxLength: 3 }), { maxLength: 1500, size: 'max' });
   const bound = fc.string({ maxLength: 2 });
   const property = fc.property(names, bound, bound, (all, one, other) => {

@@ -11,7 +11,7 @@ const step = fc.oneof(
 type Version = { readonly sequence: Sequence<number>; readonly items: readonly number[] };
 type Step = { append?: number; dropShare?: number; back?: number };
 
-/** The versions that come into being one after the other; each step begins with the last. */
+/** Runs the steps and returns every version. A step may branch from an older version. */
 function versionsOf(plan: readonly Step[], start: number): Version[] {
   let number = 0;
   let last: Version = { sequence: Sequence.emptyAt<number>(start), items: [] };
@@ -30,7 +30,7 @@ function versionsOf(plan: readonly Step[], start: number): Version[] {
   return versions;
 }
 
-test('it does what an array does, and no version ever changes, whichever one is appended to', t => {
+test('PersistentQueue behaves like an array, and appending never changes another version', t => {
   const property = fc.property(fc.array(step, { maxLength: 12 }), fc.nat(2000), (plan, start) => {
     for (const { sequence, items } of versionsOf(plan, start)) {
       t.is(sequence.length, items.length);

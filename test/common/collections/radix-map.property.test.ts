@@ -3,7 +3,7 @@ import fc from 'fast-check';
 import { Alarms } from '../../../src/common/collections/indexed-heap.ts';
 import { NumberedMap } from '../../../src/common/collections/radix-map.ts';
 
-/** Near each other, far apart, and where the tree grows. */
+/** Dense keys, sparse keys, and keys at which the tree gains a level. */
 const number = fc.oneof(
   fc.nat({ max: 200 }),
   fc.constantFrom(63, 64, 4095, 4096, 262_144, 2 ** 31, 2 ** 32 + 1, 2 ** 48, 2 ** 53 - 1),
@@ -12,7 +12,7 @@ const number = fc.oneof(
 const step = fc.record({ number, item: fc.option(fc.nat(), { nil: undefined }) });
 const sorted = (map: ReadonlyMap<number, number>) => [...map].sort(([a], [b]) => a - b);
 
-test('it holds what a map holds, in the order of the numbers', t => {
+test('RadixMap behaves like a Map sorted by key', t => {
   const property = fc.property(fc.array(step, { maxLength: 100 }), number, (steps, from) => {
     const map = new NumberedMap<number>();
     const naive = new Map<number, number>();
@@ -35,7 +35,7 @@ test('it holds what a map holds, in the order of the numbers', t => {
   fc.assert(property, { numRuns: 300, includeErrorInReport: true });
 });
 
-test('who holds it sees it as it was, whatever changes later', t => {
+test('a snapshot is unaffected by later changes', t => {
   const steps = fc.array(step, { maxLength: 40 });
   const property = fc.property(fc.array(steps, { maxLength: 6 }), rounds => {
     const map = new NumberedMap<number>();
@@ -52,7 +52,7 @@ test('who holds it sees it as it was, whatever changes later', t => {
   fc.assert(property, { numRuns: 300, includeErrorInReport: true });
 });
 
-test('alarms come in the order of their times, and at one time in that of their numbers', t => {
+test('alarms are ordered by time, with ties broken by number', t => {
   const set = fc.record({
     number: fc.nat({ max: 30 }),
     atMs: fc.option(fc.nat({ max: 20 }), { nil: undefined }),

@@ -17,7 +17,7 @@ const renews = 'Leader 1 sending heartbeat & Renewing Lease';
 const fails = 'Leader 1 lease renewal failed. Stepping Down.';
 const stepsDown = '1 Stepping down';
 
-/** What happens to a leader, and what dump.txt tells of it. */
+/** Sequences of leadership events and the dump.txt lines expected for them. */
 export const toldLeaderships: readonly {
   readonly what: string;
   readonly events: readonly ClusterEvent[];
@@ -29,23 +29,23 @@ export const toldLeaderships: readonly {
     sentences: [waiting, leads, renews],
   },
   {
-    what: 'whatever else happens while it waits, it does not lead yet',
+    what: 'other events during the lease wait do not log "became the leader" early',
     events: [won, waits, lost, isOver],
     sentences: [waiting, 'Error occurred while sending RPC to Node 2.', leads],
   },
-  { what: 'without an old lease it leads at once', events: [won], sentences: [leads] },
+  { what: 'without an old lease, the election winner is logged as leader at once', events: [won], sentences: [leads] },
   {
-    what: 'and renews its lease with every round',
+    what: 'each heartbeat round logs a lease renewal',
     events: [won, round, round],
     sentences: [leads, renews, renews],
   },
   {
-    what: 'one that is deposed while it waits never was the leader of the textbook',
+    what: 'a winner deposed during the lease wait is never logged as leader',
     events: [won, waits, round, deposed, round],
     sentences: [waiting, stepsDown, renews],
   },
   {
-    what: 'a leader that loses its majority writes both its lines',
+    what: 'a leader that loses its quorum logs the failed renewal and the step-down',
     events: [won, round, alone],
     sentences: [leads, renews, fails, stepsDown],
   },

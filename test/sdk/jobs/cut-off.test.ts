@@ -6,9 +6,9 @@ import type { JobDoor } from '../../../src/sdk/jobs/backend.ts';
 import { HttpDoor } from '../../../src/sdk/jobs/http-backend.ts';
 import { type FromHeart, Heart } from '../../../src/sdk/jobs/lease-renewer.ts';
 
-/* What a worker makes of a cluster that it does not reach, or only in part. */
+/* Worker behaviour when the cluster is partly or completely unreachable. */
 
-test('whoever has no answer hears that its job is lost before somebody else gets it', async t => {
+test('a partitioned worker reports its job as lost after 80% of the lease', async t => {
   const never = new Promise<never>(() => undefined);
   const door = { settle: () => never, standings: () => never } as unknown as JobDoor;
   const leaseMs = 2500;
@@ -22,7 +22,7 @@ test('whoever has no answer hears that its job is lost before somebody else gets
   t.true(performance.now() - beganAt >= 0.8 * leaseMs - 1);
 });
 
-test('the answer of a proxy, or to too many connections, says nothing of the job', async t => {
+test('settle is retried after a proxy error or a connection limit error', async t => {
   const settled = { jobs: [{ accepted: true, cancelled: false }] };
   const problem = { code: 'tooManyConnections', detail: 'too many' };
   const answers = [

@@ -2,12 +2,12 @@ import test from 'ava';
 import { commandsAt } from '../../fixtures/commands-at.ts';
 import { sharedCluster } from '../../fixtures/shared-cluster.ts';
 
-/* Jobs at the command line. */
+/* The job, worker, queue and schedule commands of the CLI. */
 
 const { ask, started } = sharedCluster(test);
 const { start, run } = commandsAt(started);
 
-test.serial('a worker runs a command for each job, and says what comes of it', async t => {
+test.serial('worker --exec runs a command for each job and reports its outcome', async t => {
   const handle =
     'case $JOB_TYPE in bad) echo "no $JOB_ATTEMPT" >&2; exit 3;; slow) sleep 60;; esac; cat';
   const worker = start('worker', '--queue', 'mail', '--exec', handle, '--concurrency', '2');
@@ -26,7 +26,7 @@ test.serial('a worker runs a command for each job, and says what comes of it', a
   t.is((await worker.ended()).code, 0);
 });
 
-test.serial('queues and schedules are set, listed and explained', async t => {
+test.serial('the CLI configures and lists queues and schedules', async t => {
   t.is((await run('queue', 'pause', 'post')).code, 0);
   t.regex((await run('queue', 'list')).text, /^post\tempty, paused$/m);
   t.regex((await run('queue', 'set', 'post', '{"concurrency":3}')).text, /"concurrency": 3/);
@@ -36,7 +36,7 @@ test.serial('queues and schedules are set, listed and explained', async t => {
   t.is((await run('schedule', 'remove', 'daily')).code, 0);
 });
 
-test.serial('what is wrong is said in one sentence', async t => {
+test.serial('invalid job commands exit with 1 and a one-line error', async t => {
   const wrong: readonly (readonly [RegExp, ...string[]])[] = [
     [/the payload is no JSON/, 'job', 'add', 'mail', '{'],
     [/whole number from 0 to 1000/, 'job', 'add', 'mail', '1', '--priority', '5000'],

@@ -15,11 +15,11 @@ import {
 } from '../../../src/sdk/jobs/index.ts';
 import { sharedCluster } from '../../fixtures/shared-cluster.ts';
 
-/* Queues and workers of programs, over gRPC and over HTTP. */
+/* The Queue and Worker classes, over gRPC and over HTTP. */
 
 const { started } = sharedCluster(test);
 
-/** A queue, its workers and its events; all are closed in the end, however the test ends. */
+/** A queue with its workers and event listener, all closed at test teardown. */
 class Shop {
   readonly queue: Queue;
   readonly events: QueueEvents;
@@ -44,7 +44,7 @@ class Shop {
   }
 }
 
-/** The same test through both doors, in a queue of its own. */
+/** Runs a test against both backends, each with its own queue. */
 function overBoth(title: string, run: (t: ExecutionContext, shop: Shop) => Promise<void>): void {
   test.serial(`${title}, over gRPC`, async t => {
     const client = connect({ config: join(started().folder, 'client.json') });
@@ -54,7 +54,7 @@ function overBoth(title: string, run: (t: ExecutionContext, shop: Shop) => Promi
   test.serial(`${title}, over HTTP`, async t => run(t, new Shop(t, started().url, `${title} 2`)));
 }
 
-overBoth('a handler makes the result of a job', async (t, shop) => {
+overBoth('the return value of a handler is the job result', async (t, shop) => {
   const { queue } = shop;
   shop.work(async (job, { progress }) => {
     await progress({ half: job.attempt });
@@ -66,7 +66,7 @@ overBoth('a handler makes the result of a job', async (t, shop) => {
   t.like(await queue.describe(), { queue: queue.name, jobs: { done: 1 } });
 });
 
-overBoth('what a handler throws decides on the next attempt', async (t, shop) => {
+overBoth('the error that a handler throws controls the retry', async (t, shop) => {
   const { queue } = shop;
   shop.work(job => {
     if (job.type === 'hopeless') throw new UnrecoverableError('never');
@@ -84,13 +84,13 @@ overBoth('what a handler throws decides on the next attempt', async (t, shop) =>
   t.regex(huge?.attempts[1]?.error ?? '', /result" has 100002 bytes/);
 });
 
-overBoth('a handler hears within a second that its job is cancelled', async (t, shop) => {
+overBoth('cancelling a job aborts the signal of its handler', async (t, shop) => {
   const { queue } = shop;
   const worker = shop.work(async (_, { signal }) => {
     await wait(60_000, undefined, { signal });
   });
   const { id } = await queue.add('long', 1);
-  // Whoever listens from now on may have missed that it began.
+  // Poll, because the event stream may have connected after the job was claimed.
   while ((await queue.get(id))?.state !== 'claimed') await wait(20);
   const cancelled = once(shop.events, 'cancelled');
   const ended = once(worker, 'ended');
@@ -112,7 +112,7 @@ overBoth('a handler that blocks the event loop keeps its job', async (t, shop) =
   t.true(ms >= 1000, String(ms));
 });
 
-overBoth('a worker that closes gives back what is not done', async (t, shop) => {
+overBoth('closing a worker requeues its unfinished jobs', async (t, shop) => {
   const { queue } = shop;
   let begun = (): void => undefined;
   const running = new Promise<void>(resolve => {
@@ -130,7 +130,7 @@ overBoth('a worker that closes gives back what is not done', async (t, shop) => 
   t.like(await queue.finished(id), { state: 'done', result: 'by another', attempt: 1 });
 });
 
-overBoth('what a handler says of the next attempt may be a fraction', async (t, shop) => {
+overBoth('RetryError accepts fractional, negative and NaN delays', async (t, shop) => {
   const delays = [Math.PI, -1, Number.NaN, 0];
   const seen: number[] = [];
   shop.work(({ attempt }) => {
@@ -145,7 +145,7 @@ overBoth('what a handler says of the next attempt may be a fraction', async (t, 
   t.deepEqual(seen, [1, 2, 3, 4, 5]);
 });
 
-overBoth('thousands wait for their jobs, of which few are kept', async (t, shop) => {
+overBoth('finished resolves for 2000 jobs with zero retention', async (t, shop) => {
   await shop.queue.configure({ keep: { done: 0 } });
   const jobs = await shop.queue.addBulk(
     Array.from({ length: 2000 }, () => ({ type: 'work', data: 1 })),
@@ -157,21 +157,21 @@ overBoth('thousands wait for their jobs, of which few are kept', async (t, shop)
   t.deepEqual([...states], ['done']);
 });
 
-overBoth('what a listener throws is told, and changes nothing', async (t, shop) => {
+overBoth('a throwing listener emits error and the worker continues', async (t, shop) => {
   const worker = shop.work(() => 1);
   const told = once(worker, 'error');
   worker.on('error', () => undefined);
   worker.on('completed', () => {
     throw new Error('mine');
   });
-  // More than may wait for their acceptance.
+  // Exceed the limit of unsettled results, so that a leak would stall the worker.
   const jobs = Array.from({ length: 60 }, (_, data) => ({ type: 'work', data }));
   const { id = '' } = (await shop.queue.addBulk(jobs)).at(-1) ?? {};
   t.like(await told, [{ message: 'mine' }]);
   t.like(await shop.queue.finished(id), { state: 'done', attempt: 1 });
 });
 
-test('options that cannot be are refused at once, in a sentence', t => {
+test('the Worker constructor rejects invalid options by name', t => {
   const begin = (queue: string | string[], options: object) => () =>
     new Worker('http://127.0.0.1:1', queue, () => 1, options);
   t.throws(begin('q', { concurrency: 1.5 }), {
