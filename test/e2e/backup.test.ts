@@ -38,7 +38,7 @@ test.serial('a cluster in one file, and another cluster from it', async t => {
   const made = await cli(cluster, 'backup', file);
   t.is(made.code, 0, made.output);
   t.regex(made.output, /1 keys and \d+ entries, as of log entry \d+/);
-  t.regex((await cli(cluster, 'backup', file)).output, /is there already; name another file/);
+  t.regex((await cli(cluster, 'backup', file)).output, /already exists; choose another file/);
   const entries = await cluster.entries();
 
   const other = await TestCluster.create(t, { limits });
@@ -57,7 +57,7 @@ test.serial('a cluster in one file, and another cluster from it', async t => {
 
   const again = await cli(other, 'restore', file);
   t.is(again.code, 1);
-  t.regex(again.output, /holds something already \(a server may run in it\)/);
+  t.regex(again.output, /already contains server data .* may be in use/);
 });
 
 test.serial('a restored cluster gives out nothing that the old one can have given out', async t => {
@@ -165,7 +165,7 @@ test.serial('a backup of format 1 is restored, and a backup of nothing is not', 
   const target = await TestCluster.create(t);
   const { code, output } = await cli(target, 'restore', file);
   t.is(code, 1);
-  t.regex(output, /holds no key, no job and no entry: there is nothing to restore/);
+  t.regex(output, /contains no keys, jobs or journal entries: there is nothing to restore/);
   const job = JSON.stringify({ queue: 'mail', type: 'welcome', payload: 1 });
   const added = await empty.send('POST', '/v1/jobs', job);
   t.is(added.status, 201, added.body);
@@ -238,5 +238,5 @@ test.serial('a damaged backup makes nothing', async t => {
     const data = join(other.folder, 'data');
     t.deepEqual(existsSync(data) ? readdirSync(data) : [], []);
   }
-  t.regex((await cli(other, 'restore', 'nowhere')).output, /there is no file/);
+  t.regex((await cli(other, 'restore', 'nowhere')).output, /backup file .* does not exist/);
 });

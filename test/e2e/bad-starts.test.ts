@@ -65,7 +65,7 @@ test.serial(
     const child = execFile(process.execPath, ['dist/main.js', 'server', 'n1', '--config', strange]);
     t.teardown(() => child.kill('SIGKILL'));
     await until('n0 refuses it', () =>
-      /refused a message of .*"n1" belongs to the cluster "strange"/.test(cluster.output('n0')),
+      /rejected a message from .*"n1" belongs to the cluster "strange"/.test(cluster.output('n0')),
     );
     const leader = await cluster.leader();
     t.is((await cluster.put([{ still: 'here' }])).status, 200);

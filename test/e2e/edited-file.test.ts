@@ -22,12 +22,15 @@ test.serial('what was refused is shown with the reason, and done when it can be'
   cluster.writeFiles('n0');
   const shown = await until('a refusal', async () => {
     const { changes } = await cluster.view();
-    return changes.find(text => text.includes('n1 removed: refused'));
+    return changes.find(text => text.includes('removal of n1: rejected'));
   });
-  t.regex(shown, /the configuration file wants n1 removed: refused, there would be no majority/);
+  t.regex(
+    shown,
+    /the configuration file requests removal of n1: rejected, there would be no majority/,
+  );
   cluster.startServer('n2');
   await cluster.isSettled();
-  t.is(cluster.output('n0').match(/n1 removed: refused/g)?.length, 1, 'it is said once');
+  t.is(cluster.output('n0').match(/removal of n1: rejected/g)?.length, 1, 'it is said once');
 });
 
 test.serial(
@@ -59,14 +62,11 @@ test.serial('what a running server ignores or finds odd is said when the file ch
   const path = join(cluster.folder, 'n0.json');
   const document = JSON.parse(readFileSync(path, 'utf8'));
   writeFileSync(path, JSON.stringify({ ...document, timing: 'wan', num_nodes: 3 }));
-  await until('it is said', () => cluster.output('n0').includes('num_nodes says 3'));
-  t.regex(
-    cluster.output('n0'),
-    /has another timing than at the start of this server, which counts/,
-  );
+  await until('it is said', () => cluster.output('n0').includes('num_nodes is 3'));
+  t.regex(cluster.output('n0'), /changed timing, which takes effect after a restart/);
   writeFileSync(path, JSON.stringify({ ...document, clusterName: 'other' }));
   await until('the name', () =>
-    /another clusterName .* a data directory of "gossip-raft" will be refused then/.test(
+    /changed clusterName,.* reject its data directory, which belongs to "gossip-raft"/.test(
       cluster.output('n0'),
     ),
   );

@@ -23,7 +23,7 @@ test.serial(
     const killed = cluster.pidOf(leader);
     process.kill(killed, 'SIGKILL');
     await cluster.says(
-      new RegExp(`${leader} was killed \\(SIGKILL\\): 2 of 3 serve; it is started`),
+      new RegExp(`${leader} was killed \\(SIGKILL\\): 2 of 3 servers running; restarting`),
     );
     await cluster.nextPidOf(leader, killed);
     await cluster.says(new RegExp(`${leader} {2}listens on`), 2);
@@ -70,8 +70,8 @@ test.serial('a server that ends again and again is left alone in the end, and sa
     process.kill(pid, 'SIGKILL');
     await cluster.says(/n1 was killed/, count);
   }
-  const [line] = await cluster.says(/n1 was killed.*not started again.*/);
-  t.regex(line, /2 of 3 serve; that was 5 times within a minute/);
+  const [line] = await cluster.says(/n1 was killed.*will not be restarted.*/);
+  t.regex(line, /2 of 3 servers running; it failed 5 times within a minute/);
 });
 
 test.serial('an HTTP port in use: the next free one, unless it was given', async t => {
@@ -82,7 +82,7 @@ test.serial('an HTTP port in use: the next free one, unless it was given', async
   });
   t.teardown(() => blocker.close());
   const cluster = await LocalCluster.start(t);
-  const [, port] = await cluster.says(/the port 8000 is in use: HTTP is on (\d+)/);
+  const [, port] = await cluster.says(/port 8000 is in use; serving HTTP on (\d+)/);
   await cluster.says(new RegExp(`HTTP +http://127\\.0\\.0\\.1:${port} `));
 
   const strict = await LocalCluster.start(t, '--port', '8000');

@@ -65,7 +65,7 @@ test.serial('every server replaced by another one, in one step each, under load'
       cluster,
       ...['member', 'replace', old, '--with', young, '--address', `${host}:${port}`],
     );
-    t.regex(stdout, /done: .* leads/);
+    t.regex(stdout, /done: .* is the leader/);
     t.is(await cluster.exitOf(old), 0);
     await cluster.isSettled();
   }
@@ -210,7 +210,7 @@ test.serial(
     await more(writers, 40);
     t.deepEqual(new Set((await cluster.view()).members.map(({ id }) => id)), new Set(all));
     cluster.breakFile(others[0] ?? '');
-    await says(cluster, others[0] ?? '', 'until then the members stay as they are');
+    await says(cluster, others[0] ?? '', 'the membership is unchanged until the file is fixed');
     await more(writers, 40);
     await writers.stop();
   },

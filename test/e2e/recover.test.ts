@@ -42,13 +42,13 @@ test.serial('two of three disks are lost: the steps of the page bring everything
   const dry = await cli('recover', directory, '--config', config, '--dry-run');
   t.is(dry.code, 0, dry.output);
   t.regex(dry.output, /server n2 of the cluster "gossip-raft" \(.+\), term \d+\n/);
-  t.regex(dry.output, new RegExp(`posted objects +${entries.length}, up to ${entries.length}\n`));
+  t.regex(dry.output, new RegExp(`journal entries +${entries.length}, up to ${entries.length}\n`));
   t.regex(dry.output, /other members +n0, n1\n/);
-  t.regex(dry.output, /nobody can know without them\n/);
-  t.regex(dry.output, /count as committed from now on/);
+  t.regex(dry.output, /only those servers can show whether there are any\n/);
+  t.regex(dry.output, /will be treated as committed/);
   const unasked = await cli('recover', directory, '--config', config);
   t.is(unasked.code, 1);
-  t.regex(unasked.output, /nobody is there to be asked: nothing was done; say --yes to go on/);
+  t.regex(unasked.output, /stdin is not a terminal\. Nothing was changed\. Pass --yes/);
 
   const exported = join(cluster.folder, 'n2.lines');
   const out = await cli('export', directory, exported);
@@ -120,8 +120,8 @@ test.serial(
     const file = join(cluster.folder, 'n0.lines');
     const { code, output } = await cli('export', damaged, file);
     t.is(code, 1);
-    t.regex(output, /the directory is damaged, and the file is not whole:/);
-    t.regex(output, /objects \d+ to \d+ are missing/);
+    t.regex(output, /the data directory is corrupt, so the export is incomplete:/);
+    t.regex(output, /journal entries \d+ to \d+ are missing/);
     t.deepEqual(readdirSync(damaged), namesBefore);
     const lines = readFileSync(file, 'utf8')
       .trim()
@@ -140,8 +140,8 @@ test.serial(
 
     rmSync(join(damaged, 'metadata.json'));
     const nameless = await cli('export', damaged, join(cluster.folder, 'nameless.lines'));
-    t.regex(nameless.output, /metadata\.json is not there: whose directory it is, is not known/);
-    t.regex(nameless.output, /the objects before \d+ are in no file/);
+    t.regex(nameless.output, /metadata\.json is missing, so the server and cluster are unknown/);
+    t.regex(nameless.output, /journal entries before \d+ are missing/);
 
     const config = join(cluster.folder, 'n0.json');
     const refused = await cli('recover', damaged, '--config', config, '--yes');

@@ -51,6 +51,6 @@ test('run.sh starts servers, each of them takes commands, and stop.sh ends them'
   t.like(await ask(0, '/submit'), { status: 405, body: { title: 'Invalid request method' } });
   const broken = await ask(0, '/submit', '{"id"');
   t.like(broken, { status: 400, body: { title: 'Error parsing request body' } });
-  await t.throwsAsync(script('run.sh'), { message: /running already/ });
-  t.is((await script('stop.sh')).stdout, 'All servers have ended.\n');
+  await t.throwsAsync(script('run.sh'), { message: /already running/ });
+  t.is((await script('stop.sh')).stdout, 'All servers have stopped.\n');
 });

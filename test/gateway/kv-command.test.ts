@@ -87,15 +87,15 @@ test('unknown, repeated and invalid kv flags are usage errors', t => {
     ttl: 'seconds',
   } as const;
   const cases: readonly (readonly [string, RegExp])[] = [
-    ['--limt 5', /no --limt here, only --limit, .*did you mean "limit"/],
+    ['--limt 5', /unknown flag --limt; expected one of --limit, .*did you mean "limit"/],
     ['--limit', /the value of --limit is missing/],
-    ['--limit 0', /--limit is "0", expected a whole number from 1/],
+    ['--limit 0', /--limit is "0", expected a positive integer/],
     ['--limit 1 --limit 2', /--limit is given more than once/],
     ['--order left', /--order is "left", expected one of up, down/],
     ['--bare=1', /--bare takes no value/],
-    ['--ttl 0', /--ttl is "0", expected seconds above 0/],
-    ['--ttl 1e3', /--ttl is "1e3", expected seconds/],
-    ['--constructor', /no --constructor here/],
+    ['--ttl 0', /--ttl is "0", expected a positive number of seconds/],
+    ['--ttl 1e3', /--ttl is "1e3", expected a positive number of seconds/],
+    ['--constructor', /unknown flag --constructor/],
   ];
   for (const [line, message] of cases) {
     t.throws(() => splitFlags(wordsOf(line), kinds), { instanceOf: WrongUsage, message }, line);

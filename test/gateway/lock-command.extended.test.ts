@@ -15,7 +15,7 @@ test.serial('lock runs a command while holding the lock and returns its exit cod
   const { body } = await ask('POST', '/v1/locks/door/acquire', { holder: 'me', ttl: 60 });
   const refused = await run('lock', 'door', ...show);
   t.true(refused.code !== 0 && refused.code !== 7);
-  t.regex(refused.text, /somebody else holds the lock door/);
+  t.regex(refused.text, /lock door is held by another client/);
   const waiting = run('lock', 'door', '--wait', '30', '--', 'true');
   await ask('POST', '/v1/locks/door/release', { token: body['token'] });
   t.is((await waiting).code, 0);
@@ -45,7 +45,7 @@ test.serial('lock forwards signals to the command and releases the lock when it 
 test.serial(
   'lock terminates the command when the lease is revoked or cannot be renewed',
   async t => {
-    const lost = { code: 6, text: 'runs\nthe lock gate is lost: the command is ended\nended\n' };
+    const lost = { code: 6, text: 'runs\nlost lock gate; terminating the command\nended\n' };
     const revoked = start('lock', 'gate', '--ttl', '2', ...patient);
     await revoked.says(/runs/);
     await ask('DELETE', `/v1/leases/${(await ask('GET', '/v1/locks/gate')).body['lease']}`);
@@ -73,7 +73,7 @@ test.serial('the lease command grants, shows, renews and revokes leases', async 
     new RegExp(`^lease ${number} of 60 s, [\\d.]+ s left\nkey "a b"\nlock door\n$`),
   );
   const keeping = start('lease', 'keep-alive', number, kept.text.trim());
-  await keeping.says(new RegExp(`lease ${number} has 60 s from now on\nlease .* 10 s from now on`));
+  await keeping.says(new RegExp(`lease ${number} renewed for 60 s\nlease .* renewed for 10 s`));
   const listed = await run('lease', 'list');
   t.is(listed.text.match(/^lease \d+ of /gm)?.length, 2);
   t.deepEqual(await run('lease', 'revoke', kept.text.trim(), '999'), {
@@ -82,11 +82,11 @@ test.serial('the lease command grants, shows, renews and revokes leases', async 
   });
   const over = await keeping.ended();
   t.is(over.code, 1);
-  t.regex(over.text, new RegExp(`there is no lease ${kept.text.trim()}: it has ended`));
+  t.regex(over.text, new RegExp(`lease ${kept.text.trim()} has expired, was revoked`));
   const once = await run('lease', 'keep-alive', '--once', number);
-  t.deepEqual(once, { code: 0, text: `lease ${number} has 60 s from now on\n` });
+  t.deepEqual(once, { code: 0, text: `lease ${number} renewed for 60 s\n` });
   const stopped = start('lease', 'keep-alive', number);
-  await stopped.says(/from now on/);
+  await stopped.says(/renewed for/);
   stopped.child.kill('SIGINT');
   t.is((await stopped.ended()).code, 0);
   await run('lease', 'revoke', number);

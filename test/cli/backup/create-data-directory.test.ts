@@ -26,7 +26,7 @@ test('restoring fails and creates no directory when log indexes would overflow',
   t.true(existsSync(join(root, 'often')));
   for (const index of [countMax - 2e12, countMax + 1e12]) {
     const error = await t.throwsAsync(make('too-often', index), { instanceOf: StartupError });
-    t.regex(error?.message ?? '', /restored too often/);
+    t.regex(error?.message ?? '', /restored too many times/);
     t.false(existsSync(join(root, 'too-often')));
   }
 });

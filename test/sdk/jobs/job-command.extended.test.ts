@@ -39,9 +39,9 @@ test.serial('the CLI configures and lists queues and schedules', async t => {
 test.serial('invalid job commands exit with 1 and a one-line error', async t => {
   const wrong: readonly (readonly [RegExp, ...string[]])[] = [
     [/the payload is no JSON/, 'job', 'add', 'mail', '{'],
-    [/whole number from 0 to 1000/, 'job', 'add', 'mail', '1', '--priority', '5000'],
+    [/integer from 0 to 1000/, 'job', 'add', 'mail', '1', '--priority', '5000'],
     [/there is no job "nobody"/, 'job', 'get', 'nobody'],
-    [/there is no state "odd", only/, 'job', 'list', '--state', 'odd'],
+    [/unknown job state "odd"; expected/, 'job', 'list', '--state', 'odd'],
     [/"concurrency" is 0/, 'queue', 'set', 'mail', '{"concurrency":0}'],
     [/a cron pattern/, 'schedule', 'put', 'x', '{"cron":"x","payload":1}'],
     [/there is no schedule "x"/, 'schedule', 'remove', 'x'],
