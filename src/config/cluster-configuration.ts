@@ -222,7 +222,10 @@ const allowShape = z.strictObject(
 /** Service settings. Deployments run code on the servers, so anything not listed is denied. */
 export const workloadsShape = z.strictObject(
   {
-    /** Drivers to enable. Defaults to `process` and `docker` if `allow` lists anything for them. */
+    /**
+     * Drivers to enable. Defaults to `docker` if images are allowed, plus `process` unless only
+     * images are allowed.
+     */
     drivers: z
       .array(z.enum(drivers, { error: driverError }), { error: `${driverError}, in a list` })
       .min(1, { error: driverError })

@@ -29,7 +29,7 @@ test('kv SET accepts a TTL or a lease, and GET reads a past revision', async t =
   t.is(await run(`GET one/a --revision ${first}`), '1');
   t.is(await run('SET one/b -- --prev'), 'OK');
   t.is(await run('GET one/b'), '--prev');
-  const gone = { message: 'there is no such lease: it has ended' };
+  const gone = { message: 'the lease does not exist or has expired' };
   await t.throwsAsync(run('SET one/b 3 --lease 999999'), gone);
 });
 
@@ -76,7 +76,9 @@ test.serial('kv GET fails for a compacted revision', async t => {
   await run('SET past 2');
   t.is(await run(`COMPACT ${old + 1}`), String(old + 1));
   await t.throwsAsync(run(`GET past --revision ${old}`), { message: /the oldest is/ });
-  await t.throwsAsync(run('COMPACT 999999'), { message: 'the revision is not there yet' });
+  await t.throwsAsync(run('COMPACT 999999'), {
+    message: 'the revision is newer than the current revision',
+  });
 });
 
 test('unknown, repeated and invalid kv flags are usage errors', t => {

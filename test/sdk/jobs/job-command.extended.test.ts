@@ -38,7 +38,7 @@ test.serial('the CLI configures and lists queues and schedules', async t => {
 
 test.serial('invalid job commands exit with 1 and a one-line error', async t => {
   const wrong: readonly (readonly [RegExp, ...string[]])[] = [
-    [/the payload is no JSON/, 'job', 'add', 'mail', '{'],
+    [/the payload is not valid JSON/, 'job', 'add', 'mail', '{'],
     [/integer from 0 to 1000/, 'job', 'add', 'mail', '1', '--priority', '5000'],
     [/there is no job "nobody"/, 'job', 'get', 'nobody'],
     [/unknown job state "odd"; expected/, 'job', 'list', '--state', 'odd'],
