@@ -1,7 +1,7 @@
 import { idOf, isAtRest } from '../../machines/jobs/job.ts';
 import type { QueryAnswer, WatchChange } from '../../machines/runtime/registry.ts';
 import type { ClusterClient } from '../cluster-client.ts';
-import { Turns } from '../connection/semaphore.ts';
+import pLimit from 'p-limit';
 import type { ClusterWatch } from '../watch/cluster-watch.ts';
 
 /** A job with all its details, as `jobs.get` returns it. */
@@ -21,7 +21,7 @@ export class RestingJobs {
   readonly #client: ClusterClient;
   /** Keyed by job ID. */
   readonly #waiters = new Map<string, Set<Waiter>>();
-  readonly #turns = new Turns(looksMax);
+  readonly #limitReads = pLimit(looksMax);
   #watch: ClusterWatch<'jobs'> | undefined;
   /** Resolves once the watch covers all future changes. */
   #watching: Promise<void> | undefined;
@@ -49,7 +49,7 @@ export class RestingJobs {
         });
         this.#watching ??= this.#open();
         await this.#watching;
-        const job = await this.#turns.take(() => this.#look(id));
+        const job = await this.#limitReads(() => this.#look(id));
         if (job === undefined || isAtRest(job)) return { job };
         await news;
       }

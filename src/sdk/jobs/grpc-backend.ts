@@ -14,7 +14,7 @@ import {
 import { type Said, wordOf } from '../../api/jobs/settle-request.ts';
 import { jobWords } from '../../api/watch-events.ts';
 import type { ClusterClient } from '../../client/cluster-client.ts';
-import { Turns } from '../../client/connection/semaphore.ts';
+import pLimit from 'p-limit';
 import { JobClaims } from '../../client/jobs/claims.ts';
 import { type FoundJob, RestingJobs } from '../../client/jobs/completion-waiters.ts';
 import { readStoredJson } from '../../common/codec/stored-json.ts';
@@ -51,7 +51,7 @@ export class ClusterDoor implements JobDoor {
   readonly #client: ClusterClient;
   readonly #claims: JobClaims;
   readonly #resting: RestingJobs;
-  readonly #reads = new Turns(concurrentReadsMax);
+  readonly #limitReads = pLimit(concurrentReadsMax);
 
   readonly #ownsClient: boolean;
   readonly #timeoutMs: number;
@@ -108,7 +108,7 @@ export class ClusterDoor implements JobDoor {
     query: (timeoutMs: number) => Promise<Response>,
   ): Promise<Response> {
     const deadlineMs = performance.now() + limitMs;
-    const reading = this.#reads.take(async () => {
+    const reading = this.#limitReads(async () => {
       const leftMs = Math.floor(deadlineMs - performance.now());
       return leftMs > 0 ? await query(leftMs) : undefined;
     });
