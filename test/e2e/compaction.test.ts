@@ -33,7 +33,7 @@ test.serial('logs are cut, a server that was away takes a snapshot, and all is t
   await more(writers, 40);
   cluster.startServer(away);
   await until('it takes a snapshot', () =>
-    cluster.output(away).includes('goes on from a snapshot'),
+    cluster.output(away).includes('installed a snapshot at'),
   );
   await cluster.reaches('GREEN');
   await more(writers, 40);
@@ -62,7 +62,7 @@ test.serial('what came after a fetched snapshot survives a restart', async t => 
   await writers.stop();
   cluster.startServer(away);
   await until('it takes a snapshot', () =>
-    cluster.output(away).includes('goes on from a snapshot'),
+    cluster.output(away).includes('installed a snapshot at'),
   );
   // Too little for a snapshot of its own.
   for (let number = 0; number < 10; number += 1) await cluster.put([{ number }]);
@@ -76,7 +76,7 @@ test.serial('what came after a fetched snapshot survives a restart', async t => 
     cluster.startServer(away);
     const log = new RegExp(`up to entry ${index} of`);
     await until('it has only pulled what is new', () => log.test(cluster.output(away)));
-    t.is(cluster.output(away).split('goes on from a snapshot').length, 2, 'one snapshot is enough');
+    t.is(cluster.output(away).split('installed a snapshot at').length, 2, 'one snapshot is enough');
   }
 });
 
@@ -89,7 +89,7 @@ test.serial('a new member begins with a snapshot', async t => {
   for (const id of cluster.ids) cluster.startServer(id);
   await cluster.reaches('GREEN');
   await cluster.resize(['n0', 'n1', 'n2', 'n3']);
-  t.true(cluster.output('n3').includes('goes on from a snapshot'));
+  t.true(cluster.output('n3').includes('installed a snapshot at'));
   await more(writers, 40);
   await writers.stop();
   await writers.check(t);

@@ -94,7 +94,7 @@ test.serial(
     await cluster.says(/n2 {2}stopped/);
     t.true((await set('meanwhile')).ok);
     writeFileSync(path, JSON.stringify(document));
-    await cluster.says(/n2 is a voter now/);
+    await cluster.says(/n2 is now a voter/);
     const value = await until('n2 has what happened', async () => {
       const answer = await fetch(`${url}/v1/kv/key?consistency=local&server=n2`);
       const text = await answer.text();

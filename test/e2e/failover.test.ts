@@ -107,7 +107,7 @@ test.serial('a wiped data directory never votes its emptiness into power', async
   );
   await until('it is named as the one that takes no part', async () => {
     const { health, reason } = await cluster.view();
-    return health === 'YELLOW' && reason === `${wiped} takes no part (another data directory)`;
+    return health === 'YELLOW' && reason === `${wiped} is not participating (unexpected data directory)`;
   });
   t.pass();
 });

@@ -37,7 +37,7 @@ test.serial(
       /the address of n1, .* now belongs to the cluster [0-9a-f-]{36}/.test(ours.output('n0')),
     );
     await until('and so does the other n1', () =>
-      /a message of n0 of the cluster [0-9a-f-]{36} was dropped/.test(theirs.output('n1')),
+      /dropped a message from n0 of the cluster [0-9a-f-]{36}/.test(theirs.output('n1')),
     );
     await puts(ours);
     await puts(theirs);

@@ -14,7 +14,7 @@ test.serial('a server that only answers us is no server that takes part', async 
   cluster.cut(cutOff, leader);
   cluster.cut(cutOff, other);
   const view = await cluster.reaches('YELLOW');
-  t.regex(view.reason, new RegExp(`^${cutOff} is cut off from \\S+, which leads$`));
+  t.regex(view.reason, new RegExp(`^${cutOff} is partitioned from the leader \\S+$`));
   t.like(view, { survives: 0 });
   const { body } = await cluster.get<Readiness>('/readyz');
   t.like(body, { health: 'YELLOW', survives: 0 });
@@ -51,7 +51,7 @@ test.serial('two of three after a replacement are not all; a live directory is k
   t.is((await replace()).status, 202);
   const view = await until('it is awaited', async () => {
     const now = await cluster.view();
-    return now.reason.includes(`${lost} is awaited at`) ? now : undefined;
+    return now.reason.includes(`${lost} has not started yet at`) ? now : undefined;
   });
   t.like(view, { health: 'YELLOW', survives: 0 });
   cluster.wipe(lost);

@@ -81,7 +81,7 @@ test.serial('without a majority a lease outlives its renewal, then nobody answer
   t.is(body, 'b');
   t.is(headers.get('x-raft-consistency'), 'lease');
   await until('the leader steps down', () =>
-    cluster.output(leader).includes('no majority hears us'),
+    cluster.output(leader).includes('lost contact with the majority'),
   );
   const before = await cluster.view();
   const short = { 'x-deadline-ms': '1000' };

@@ -36,7 +36,7 @@ test.serial('edited files under load: 3 servers, 5, 7, 3 others; to 1 and back t
   await cluster.resize(['n2', 'n5', 'n6']);
   for (const id of ['n0', 'n1', 'n3', 'n4']) {
     t.is(await cluster.exitOf(id), 0, id);
-    t.true(cluster.output(id).includes('was removed from the cluster and stops'), id);
+    t.true(cluster.output(id).includes('was removed from the cluster; shutting down'), id);
   }
   await more(writers, 40);
   await cluster.resize(['n6']);
@@ -59,7 +59,7 @@ test.serial('every server replaced by another one, in one step each, under load'
     await cluster.plan([...cluster.ids.filter(id => id !== old), young]);
     cluster.writeFiles(young);
     cluster.startServer(young);
-    await says(cluster, young, 'waits to be added');
+    await says(cluster, young, 'waiting to be added');
     const { host, port } = cluster.addressOf(young);
     const { stdout } = await cli(
       cluster,
@@ -106,14 +106,14 @@ test.serial('four new servers with a file of seven form no cluster beside three'
   await cluster.plan([...cluster.ids, ...fresh]);
   cluster.writeFiles(...fresh);
   for (const id of fresh) cluster.startServer(id);
-  for (const id of fresh) await says(cluster, id, 'waits to be added');
+  for (const id of fresh) await says(cluster, id, 'waiting to be added');
   await more(writers, 100);
   const view = await cluster.view();
   t.deepEqual(
     view.members.map(({ id }) => id),
     ['n0', 'n1', 'n2'],
   );
-  for (const id of fresh) t.false(cluster.output(id).includes('part of the cluster'), id);
+  for (const id of fresh) t.false(cluster.output(id).includes('joined the cluster'), id);
   for (const id of fresh) {
     const { host, port } = cluster.addressOf(id);
     const body = JSON.stringify({ address: `${host}:${port}` });
@@ -170,7 +170,7 @@ test.serial('changes that would lose the majority, and other nonsense, are refus
   t.regex(cluster.output(third), /data is still in .*: to rejoin, start the server and add it/);
   // From now on it knows, and waits to be wanted again.
   cluster.startServer(third);
-  await says(cluster, third, 'this server was removed from the cluster before, and waits');
+  await says(cluster, third, 'this server was removed from the cluster before this start');
   t.is(cluster.process(third).exitCode, null);
   const added = await send('PUT', `/v1/members/${third}`, {
     address: `${place.host}:${place.port}`,
@@ -190,7 +190,7 @@ test.serial(
     await cluster.kill(follower);
     cluster.wipe(follower);
     cluster.startServer(follower);
-    await says(cluster, follower, 'the cluster knows this server with another data directory');
+    await says(cluster, follower, 'it is registered with another data directory');
     await until('the view says so, too', async () => {
       const { members, health } = await cluster.view();
       const isFresh = members.find(({ id }) => id === follower)?.role === 'fresh';

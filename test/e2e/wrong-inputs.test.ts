@@ -134,7 +134,7 @@ test.serial('wrong words: one sentence and an exit code, without a cluster', asy
     [/unknown command "FOO"; expected one of SET/, 'kv', 'FOO', ...at],
     [/usage: GET key/, 'kv', 'GET', ...at],
     [/usage: SET key value/, 'kv', 'SET', 'a', ...at],
-    [/a key has 1 to/, 'kv', 'GET', '', ...at],
+    [/a key must have 1 to/, 'kv', 'GET', '', ...at],
     [/amount must be an integer/, 'kv', 'INCR', 'a', 'x', ...at],
   ]);
 });
@@ -164,7 +164,7 @@ test.serial('what the cluster refuses is one sentence, and nothing is done', asy
     stderr: '',
   });
   await refuseAll(t, [
-    [/the value is not a whole number/, 'kv', 'INCR', 'word', ...at],
+    [/the value is not an integer/, 'kv', 'INCR', 'word', ...at],
     [/member not found: there is no n9, only n0/, 'member', 'remove', 'n9', ...at],
     [/member not found: there is no n9, only n0/, 'member', 'replace', 'n9', ...at],
     [/n0 is still running .*--force/, 'member', 'replace', 'n0', ...at],

@@ -99,7 +99,7 @@ test('a backup fails, naming the range, if no server can read some journal entri
   });
   t.regex(
     error?.message ?? '',
-    /^the objects 41 to 121 can be read from no server \(n0: journal entry 41 cannot be read on this server: .*; n1: .*; n2: .*\); no backup was made$/,
+    /^no server can read journal entries 41 to 121 \(n0: journal entry 41 cannot be read on this server: .*; n1: .*; n2: .*\); no backup was made$/,
   );
 });
 
@@ -127,7 +127,7 @@ test('a backup fails if the leader disconnects while sending the state', async t
     };
   };
   await t.throwsAsync(async () => backupOf(await cluster(t, all, breakOff)), {
-    message: /^n0 broke off \(it ended before it was complete\); no backup was made$/,
+    message: /^the backup stream from n0 failed \(the stream ended before the backup was complete\); no backup was made$/,
   });
 });
 

@@ -50,7 +50,7 @@ test('each lifecycle event of a service is logged exactly once', t => {
   t.deepEqual(
     told(log, () => log.hear(['n0'])),
     [
-      'lost n1: its services go elsewhere',
+      'lost node n1: rescheduling its services',
       'web waits for a server: n0: it drains; n1: nothing is heard of it',
     ],
   );
