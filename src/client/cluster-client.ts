@@ -1,13 +1,11 @@
 import { setTimeout as wait } from 'node:timers/promises';
-import { unreachable } from '../common/assert.ts';
 import { ClusterError } from '../common/errors/cluster-error.ts';
-import { parseQuotaError } from '../common/errors/quota-error.ts';
 import { type MemberChange, type NodeId, timerMaxMs } from '../common/types.ts';
 import { memberOf } from '../consensus/state/quorum.ts';
 import type { Config, GossipEntry, Member } from '../consensus/state/types.ts';
 import type { Idempotency } from '../machines/runtime/command.ts';
 import type { QueryFields, QueryName, WatchName } from '../machines/runtime/registry.ts';
-import type { Transaction, TransactionResult } from '../machines/runtime/transaction.ts';
+import type { Transaction } from '../machines/runtime/transaction.ts';
 import type { Caller__Output as Caller } from '../transport/generated/gossipraft/Caller.ts';
 import type { Counters__Output as Counters } from '../transport/generated/gossipraft/Counters.ts';
 import type { Description__Output as Description } from '../transport/generated/gossipraft/Description.ts';
@@ -28,7 +26,8 @@ import { ask, type Read, type ReadDemand } from './read/query.ts';
 import { type ObjectRange, readObjects, readObjectsAt } from './read/read-journal.ts';
 import { ClusterWatch, type WatchOptions } from './watch/cluster-watch.ts';
 import { changeMembers } from './write/change-members.ts';
-import { type CommandAnswer, CommandPipeline } from './write/command-pipeline.ts';
+import { CommandPipeline } from './write/command-pipeline.ts';
+import { type TransactAnswer, transactAnswerOf } from './write/transact-response.ts';
 
 export type ClusterClientOptions = {
   /** Must match `clusterName` in the configuration of the servers. */
@@ -100,17 +99,6 @@ export type TransactOptions = {
    */
   readonly idempotency?: Idempotency | undefined;
 };
-export type TransactAnswer = {
-  readonly result: TransactionResult;
-  readonly leader: string;
-  /** Term and index of the log entry that applied the transaction. */
-  readonly term: number;
-  readonly index: number;
-  /** True if this is the stored result of an earlier request with the same idempotency key. */
-  readonly isReplay: boolean;
-  /** Milliseconds for which idempotency keys are retained. Undefined if no key was given. */
-  readonly windowMs: number | undefined;
-};
 
 const transferPollMs = 5;
 const describeTimeoutMs = 1000;
@@ -154,9 +142,14 @@ export class ClusterClient {
   }
 
   /** Connects to the leader and advertises the address of the gateway that uses this client. */
-  openedDoor(door: Door): void {
-    this.#checks?.openedDoor(door);
+  registerGateway(door: Door): void {
+    this.#checks?.registerGateway(door);
     this.#pipeline.start(door);
+  }
+
+  /** @deprecated Use `registerGateway`. */
+  openedDoor(door: Door): void {
+    this.registerGateway(door);
   }
 
   /** The known cluster members, or the seed servers until a server has responded. */
@@ -165,9 +158,14 @@ export class ClusterClient {
   }
 
   /** Replaces the seed servers, for example after the configuration file has changed. */
-  list(servers: readonly ServerAddress[]): void {
-    this.#checks?.list(servers);
+  setSeedServers(servers: readonly ServerAddress[]): void {
+    this.#checks?.setSeedServers(servers);
     this.#directory.list(servers);
+  }
+
+  /** @deprecated Use `setSeedServers`. */
+  list(servers: readonly ServerAddress[]): void {
+    this.setSeedServers(servers);
   }
 
   /** The leader that this client sends writes to; undefined while it is not connected to one. */
@@ -248,7 +246,10 @@ export class ClusterClient {
       if (next !== undefined) return next;
       await wait(transferPollMs);
     }
-    throw new ClusterError('noLeader', 'the leadership transfer started, but no new leader is known');
+    throw new ClusterError(
+      'noLeader',
+      'the leadership transfer started, but no new leader is known',
+    );
   }
 
   /** Returns the first server, other than the previous leader, that reports being leader. */
@@ -283,11 +284,16 @@ export class ClusterClient {
   }
 
   /** Whether the member is reachable and still has the data directory registered for it. */
-  async stillHolds(member: Member): Promise<boolean> {
-    this.#checks?.stillHolds(member);
+  async hasDataDirectory(member: Member): Promise<boolean> {
+    this.#checks?.hasDataDirectory(member);
     const { id, directoryId } = member;
     const answer = await this.describe(id, describeTimeoutMs).catch(() => undefined);
     return directoryId !== undefined && answer?.facts[0]?.fact.directoryId === directoryId;
+  }
+
+  /** @deprecated Use `hasDataDirectory`. */
+  stillHolds(member: Member): Promise<boolean> {
+    return this.hasDataDirectory(member);
   }
 
   /** Looks up a member by name. Rejects with `unknownServer` if there is none. */
@@ -362,27 +368,3 @@ const descriptionOf = (description: Description): ServerDescription => ({
   upgradeOutage: description.upgradeOutage,
   staleJobTokens: description.staleJobTokens,
 });
-
-function transactAnswerOf({ result, leader, term, index }: CommandAnswer): TransactAnswer {
-  const quotaError = result.type === 'aborted' ? parseQuotaError(result.reason) : undefined;
-  if (quotaError !== undefined) throw quotaError;
-  switch (result.type) {
-    case 'done':
-    case 'aborted':
-      return { result, leader, term, index, isReplay: false, windowMs: undefined };
-    case 'remembered': {
-      const { type: _, ...remembered } = result;
-      return { ...remembered, leader };
-    }
-    case 'keyReused':
-      throw new ClusterError('keyConflict', 'the Idempotency-Key was used for another request');
-    case 'idempotencyFull': {
-      const text = 'the storage for idempotency keys is full, and none can be evicted yet';
-      throw new ClusterError('idempotencyFull', text);
-    }
-    case 'sessionExpired':
-      throw new ClusterError('outcomeUnknown', 'the client session has expired');
-    default:
-      return unreachable(result);
-  }
-}

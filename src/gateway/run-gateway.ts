@@ -117,10 +117,10 @@ export async function runGateway(options: GatewayOptions): Promise<RunningGatewa
     client.close();
     throw error;
   });
-  client.openedDoor(doorAt({ ...options, host }, address.port));
+  client.registerGateway(doorAt({ ...options, host }, address.port));
   warnAboutHosts({ ...options, host });
   const unwatch = watchConfiguration(configuration.path, {
-    changed: changed => client.list(serversOf(changed)),
+    changed: changed => client.setSeedServers(serversOf(changed)),
     // The servers report an invalid configuration. The gateway keeps the last valid server list.
     invalid: () => undefined,
   });

@@ -1,5 +1,5 @@
 /**
- * `gossip-raft/client`: a client of the cluster, for programs.
+ * `gossip-raft/client`: the gRPC client of a cluster.
  *
  * ```js
  * import { connect, TextKeys } from 'gossip-raft/client';
@@ -22,21 +22,46 @@ export {
   ClusterClient,
   type ClusterClientOptions,
   type ServerDescription,
-  type TransactAnswer,
   type TransactOptions,
 } from '../client/cluster-client.ts';
 export {
+  byteStringOf as toByteString,
+  /** @deprecated Use `toByteString`. */
   byteStringOf,
+  bytesOf as toBuffer,
+  /** @deprecated Use `toBuffer`. */
   bytesOf,
   endOfKey,
   endOfPrefix,
   keyRange,
+  utf8BytesOf as encodeUtf8,
+  /** @deprecated Use `encodeUtf8`. */
   utf8BytesOf,
 } from '../client/kv/key-helpers.ts';
-export { type KeyRangeChoice, type TextItem, TextKeys, UnfitKey } from '../client/kv/text-keys.ts';
+export {
+  type KeyRangeChoice as KeySelector,
+  /** @deprecated Use `KeySelector`. */
+  type KeyRangeChoice,
+  type TextItem,
+  TextKeys,
+  UnfitKey as KeyValueError,
+  /** @deprecated Use `KeyValueError`. */
+  UnfitKey,
+} from '../client/kv/text-keys.ts';
 export type { JournalPage } from '../client/read/journal-page.ts';
-export type { Read, ReadDemand, ReadView } from '../client/read/query.ts';
+export type {
+  Read,
+  ReadDemand as ReadOptions,
+  /** @deprecated Use `ReadOptions`. */
+  ReadDemand,
+  ReadView,
+} from '../client/read/query.ts';
 export type { ClusterWatch, WatchOptions } from '../client/watch/cluster-watch.ts';
+export type {
+  TransactAnswer as TransactResponse,
+  /** @deprecated Use `TransactResponse`. */
+  TransactAnswer,
+} from '../client/write/transact-response.ts';
 export type { ByteString } from '../common/codec/byte-string.ts';
 export { InvalidArgumentError } from '../common/errors/arguments.ts';
 export {
@@ -82,11 +107,12 @@ export function connect(options: ConnectOptions = {}): ClusterClient {
   // Ignoring a string argument would silently connect to the default cluster.
   if (typeof options !== 'object') {
     throw new StartupError(
-      `connect(${JSON.stringify(options)}): expected { config: FILE }; to use a gateway ` + 'URL, pass it directly to Queue or Worker',
+      `connect(${JSON.stringify(options)}): expected { config: FILE }; to use a gateway ` +
+        'URL, pass it directly to Queue or Worker',
     );
   }
   assertArgument('connect', 'options', connectSchema, options);
   const { config = process.env['GOSSIP_RAFT_CONFIG'] ?? 'cluster-configuration.json' } = options;
-  // The environment is that of somebody's program, in which RPC_PORT may mean anything.
+  // Ignore the application's environment, where RPC_PORT may mean something else.
   return checkedClientOf(loadConfiguration(resolve(config), {}), { connectsAtOnce: false });
 }

@@ -78,7 +78,7 @@ export async function replaceMember(
       const file = loadConfiguration(resolve(options.config));
       return [putOf(file, other, address), { type: 'remove', id: member.id }];
     }
-    if (options.force !== true && (await client.stillHolds(member))) {
+    if (options.force !== true && (await client.hasDataDirectory(member))) {
       throw new StartupError(
         `${name} is still running with the data directory that would be abandoned; stop ` +
           `${name} first, or pass --force`,

@@ -130,7 +130,7 @@ export const steerJobs = (
   options: Options,
 ): Promise<void> =>
   withClient(options, async client => {
-    const queue = new Queue(client, 'any', { patienceMs: commandTimeoutMs });
+    const queue = new Queue(client, 'any', { requestTimeoutMs: commandTimeoutMs });
     for (const id of ids) await queue[action](id);
     queue.close();
   });

@@ -21,7 +21,7 @@ export const listQueues = (options: Options): Promise<void> =>
 /** `gossip-raft queue set QUEUE SETTINGS`: updates the queue and prints the resulting settings. */
 export const setQueue = (name: string, settings: string, options: Options): Promise<void> =>
   withClient(options, async client => {
-    const queue = new Queue(client, name, { patienceMs: commandTimeoutMs });
+    const queue = new Queue(client, name, { requestTimeoutMs: commandTimeoutMs });
     await queue.configure(jsonOf(settings, 'the settings argument') as WrittenSettings);
     const { jobs: _, oldest_ready_at: __, ...told } = await queue.describe();
     queue.close();

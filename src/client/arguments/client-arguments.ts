@@ -38,7 +38,7 @@ export function signature(call: string, parameters: Readonly<Record<string, z.Zo
 
 const checkQuery = signature('ClusterClient.query', {
   name: nameSchema(queryNames),
-  demand: optionsSchema({
+  options: optionsSchema({
     consistency: nameSchema(['lease', 'quorum', 'bounded', 'local']),
     maxStalenessMs: durationSchema.optional(),
     minIndex: integerSchema(0).optional(),
@@ -81,10 +81,10 @@ export const clientChecks = {
     const schema = codecSchema(filterCodec(options.machine));
     assertArgument('ClusterClient.watch', 'options.filter', schema, options.filter);
   },
-  openedDoor: signature('ClusterClient.openedDoor', {
-    door: optionsSchema({ url: stringSchema.optional(), server: id.optional() }),
+  registerGateway: signature('ClusterClient.registerGateway', {
+    gateway: optionsSchema({ url: stringSchema.optional(), server: id.optional() }),
   }),
-  list: signature('ClusterClient.list', { servers }),
+  setSeedServers: signature('ClusterClient.setSeedServers', { servers }),
   readEntries: signature('ClusterClient.readEntries', { range, timeoutMs }),
   readEntriesAt: signature('ClusterClient.readEntriesAt', { server: id, range, timeoutMs }),
   openWork: signature('ClusterClient.openWork', {
@@ -99,7 +99,7 @@ export const clientChecks = {
     timeoutMs,
   }),
   currentConfig: signature('ClusterClient.currentConfig', { timeoutMs }),
-  stillHolds: signature('ClusterClient.stillHolds', {
+  hasDataDirectory: signature('ClusterClient.hasDataDirectory', {
     member: z.object({ id, directoryId: stringSchema.optional() }),
   }),
   member: signature('ClusterClient.member', { name: id, timeoutMs }),

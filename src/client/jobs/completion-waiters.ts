@@ -1,7 +1,7 @@
+import pLimit from 'p-limit';
 import { idOf, isAtRest } from '../../machines/jobs/job.ts';
 import type { QueryAnswer, WatchChange } from '../../machines/runtime/registry.ts';
 import type { ClusterClient } from '../cluster-client.ts';
-import pLimit from 'p-limit';
 import type { ClusterWatch } from '../watch/cluster-watch.ts';
 
 /** A job with all its details, as `jobs.get` returns it. */

@@ -1,6 +1,12 @@
 import type { z } from 'zod';
-import type { ByteString } from '../../common/codec/byte-string.ts';
-import * as unchecked from '../../common/codec/byte-string.ts';
+import {
+  type ByteString,
+  utf8BytesOf as uncheckedEncodeUtf8,
+  endOfKey as uncheckedEndOfKey,
+  endOfPrefix as uncheckedEndOfPrefix,
+  bytesOf as uncheckedToBuffer,
+  byteStringOf as uncheckedToByteString,
+} from '../../common/codec/byte-string.ts';
 import { byteString, bytes } from '../../common/codec/codecs.ts';
 import { assertArgument, optionsSchema, stringSchema } from '../../common/errors/arguments.ts';
 import { type KeyRangeQuery, keyRange as uncheckedKeyRange } from '../../machines/kv/key-range.ts';
@@ -23,23 +29,23 @@ function checked<Value>(call: string, schema: z.ZodType, value: Value): Value {
 
 /** Converts bytes to a ByteString. */
 export const byteStringOf = (bytes: Uint8Array): ByteString =>
-  unchecked.byteStringOf(checked('byteStringOf', bytesSchema, bytes));
+  uncheckedToByteString(checked('toByteString', bytesSchema, bytes));
 
 /** Converts a ByteString to bytes. */
 export const bytesOf = (text: ByteString): Buffer =>
-  unchecked.bytesOf(checked('bytesOf', byteStringSchema, text));
+  uncheckedToBuffer(checked('toBuffer', byteStringSchema, text));
 
 /** Encodes a string as UTF-8. */
 export const utf8BytesOf = (text: string): ByteString =>
-  unchecked.utf8BytesOf(checked('utf8BytesOf', stringSchema, text));
+  uncheckedEncodeUtf8(checked('encodeUtf8', stringSchema, text));
 
 /** The exclusive end of the range that contains only `key`. */
 export const endOfKey = (key: ByteString): ByteString =>
-  unchecked.endOfKey(checked('endOfKey', byteStringSchema, key));
+  uncheckedEndOfKey(checked('endOfKey', byteStringSchema, key));
 
 /** The exclusive end of the range of keys with `prefix`; empty if the range is unbounded. */
 export const endOfPrefix = (prefix: ByteString): ByteString =>
-  unchecked.endOfPrefix(checked('endOfPrefix', byteStringSchema, prefix));
+  uncheckedEndOfPrefix(checked('endOfPrefix', byteStringSchema, prefix));
 
 /** Builds a `keys.range` query. Defaults: all keys, current revision, with values, ascending. */
 export const keyRange = (

@@ -1,6 +1,6 @@
 import { abortProblem } from '../../api/abort-problem.ts';
 import { type AnswerTo, answerTo } from '../../api/core/operation-result.ts';
-import type { TransactAnswer } from '../../client/cluster-client.ts';
+import type { TransactAnswer } from '../../client/write/transact-response.ts';
 import type { Answer, Operation } from '../../machines/runtime/registry.ts';
 import { only, type Transaction } from '../../machines/runtime/transaction.ts';
 import type { GatewayContext } from './context.ts';

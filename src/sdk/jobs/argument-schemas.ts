@@ -36,9 +36,12 @@ export const clusterSchema = z.custom(
 );
 
 export const queueOptionsSchema = optionsSchema(
-  { patienceMs: limitMs },
-  { ...queueAdvice, timeoutMs: 'use "patienceMs"' },
-);
+  { requestTimeoutMs: limitMs, patienceMs: limitMs },
+  { ...queueAdvice, timeoutMs: 'use "requestTimeoutMs"' },
+).refine(options => options.requestTimeoutMs === undefined || options.patienceMs === undefined, {
+  path: ['patienceMs'],
+  error: 'but "requestTimeoutMs" is also set; remove "patienceMs"',
+});
 export const queueEventsOptionsSchema = optionsSchema({}, queueEventsAdvice).optional();
 export const finishedOptionsSchema = optionsSchema({
   // A wait computed from a deadline that has passed is negative, and means "do not wait".

@@ -29,7 +29,7 @@ export type JobReadLimits = {
 };
 
 export type BackendOptions = {
-  readonly patienceMs?: number;
+  readonly requestTimeoutMs?: number;
   /** Cancels HTTP requests. gRPC requests end when their client is closed. */
   readonly signal?: AbortSignal;
 };

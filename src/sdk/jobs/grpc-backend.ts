@@ -1,3 +1,4 @@
+import pLimit from 'p-limit';
 import { abortProblem } from '../../api/abort-problem.ts';
 import { answerTo } from '../../api/core/operation-result.ts';
 import { writtenValue } from '../../api/core/raw-json.ts';
@@ -14,7 +15,6 @@ import {
 import { type Said, wordOf } from '../../api/jobs/settle-request.ts';
 import { jobWords } from '../../api/watch-events.ts';
 import type { ClusterClient } from '../../client/cluster-client.ts';
-import pLimit from 'p-limit';
 import { JobClaims } from '../../client/jobs/claims.ts';
 import { type FoundJob, RestingJobs } from '../../client/jobs/completion-waiters.ts';
 import { readStoredJson } from '../../common/codec/stored-json.ts';
@@ -57,9 +57,12 @@ export class ClusterDoor implements JobDoor {
   readonly #timeoutMs: number;
 
   /** With `ownsClient`, closing the backend also closes the client. */
-  constructor(client: ClusterClient, { ownsClient = false, patienceMs = doorPatienceMs } = {}) {
+  constructor(
+    client: ClusterClient,
+    { ownsClient = false, requestTimeoutMs = doorPatienceMs } = {},
+  ) {
     this.#client = client;
-    this.#timeoutMs = Math.min(Math.ceil(patienceMs), timerMaxMs);
+    this.#timeoutMs = Math.min(Math.ceil(requestTimeoutMs), timerMaxMs);
     this.#ownsClient = ownsClient;
     this.#claims = new JobClaims(client);
     this.#resting = new RestingJobs(client);

@@ -59,12 +59,12 @@ type Asked = {
 /** Job backend that connects to a gateway over HTTP. */
 export class HttpDoor implements JobDoor {
   readonly #url: string;
-  readonly #patienceMs: number;
+  readonly #requestTimeoutMs: number;
   readonly #signal: AbortSignal | undefined;
 
-  constructor(url: string, { patienceMs = doorPatienceMs, signal }: BackendOptions = {}) {
+  constructor(url: string, { requestTimeoutMs = doorPatienceMs, signal }: BackendOptions = {}) {
     this.#signal = signal;
-    this.#patienceMs = patienceMs;
+    this.#requestTimeoutMs = requestTimeoutMs;
     this.#url = parseGatewayUrl(url) ?? url;
   }
 
@@ -155,7 +155,7 @@ export class HttpDoor implements JobDoor {
     { deadlineMs = Number.POSITIVE_INFINITY, retry = asked } = {},
   ): Promise<unknown> {
     // A timeout of 0 means one attempt without retries.
-    const limitMs = (asked.waitMs ?? 0) + (this.#patienceMs || attemptMaxMs);
+    const limitMs = (asked.waitMs ?? 0) + (this.#requestTimeoutMs || attemptMaxMs);
     let endsAtMs = Math.min(deadlineMs, performance.now() + limitMs);
     const key = createIdempotencyHeader(asked);
     let unknownOutcome: ClusterError | undefined;
@@ -166,7 +166,7 @@ export class HttpDoor implements JobDoor {
         if (!(error instanceof ClusterError)) throw error;
         // A rejected retry does not prove that an earlier attempt had no effect.
         if (error.outcome === 'unknown') unknownOutcome = error;
-        endsAtMs = Math.min(endsAtMs, performance.now() + this.#patienceMs);
+        endsAtMs = Math.min(endsAtMs, performance.now() + this.#requestTimeoutMs);
         if (!(await this.#waitForRetry(error, endsAtMs))) throw unknownOutcome ?? error;
       }
     }

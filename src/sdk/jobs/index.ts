@@ -1,5 +1,5 @@
 /**
- * `gossip-raft/jobs`: queues, and workers for them.
+ * `gossip-raft/jobs`: job queues and workers.
  *
  * ```js
  * import { connect, Queue, Worker } from 'gossip-raft/jobs';
@@ -19,9 +19,22 @@ export type { JobBody } from '../../api/jobs/job-body.ts';
 export { InvalidArgumentError } from '../../common/errors/arguments.ts';
 export { ClusterError } from '../../common/errors/cluster-error.ts';
 export { connect } from '../client.ts';
-export type { AddedJob, JobNews, QueueBody } from './backend.ts';
+export type {
+  AddedJob,
+  JobNews as QueueEvent,
+  /** @deprecated Use `QueueEvent`. */
+  JobNews,
+  QueueBody,
+} from './backend.ts';
 export type { Cluster } from './create-backend.ts';
 export { type Job, JobEnded, RetryError, UnrecoverableError } from './job.ts';
-export { type JobOptions, type NewJobOfQueue, Queue } from './queue.ts';
+export {
+  type JobOptions,
+  type NewJobOfQueue as BulkJob,
+  /** @deprecated Use `BulkJob`. */
+  type NewJobOfQueue,
+  Queue,
+  type QueueOptions,
+} from './queue.ts';
 export { QueueEvents } from './queue-events.ts';
 export { type Handler, type HandlerContext, Worker, type WorkerOptions } from './worker.ts';

@@ -15,7 +15,7 @@ import {
   jsonValueSchema,
   queueOptionsSchema,
 } from './argument-schemas.ts';
-import type { AddedJob, JobDoor, QueueBody } from './backend.ts';
+import { type AddedJob, doorPatienceMs, type JobDoor, type QueueBody } from './backend.ts';
 import { type Cluster, doorTo } from './create-backend.ts';
 
 /** Options of a job. docs/guides/jobs.md describes them. */
@@ -24,6 +24,13 @@ export type JobOptions = Omit<WrittenJob, 'queue' | 'type' | 'payload' | 'runAt'
   readonly runAt?: Date | string | number | undefined;
 };
 export type NewJobOfQueue<Data> = JobOptions & { readonly type: string; readonly data: Data };
+
+export type QueueOptions = {
+  /** Time limit in milliseconds for each request, including retries. Defaults to 30000. */
+  readonly requestTimeoutMs?: number;
+  /** @deprecated Use `requestTimeoutMs`. */
+  readonly patienceMs?: number;
+};
 
 const longPollMaxMs = 30_000;
 /** Time that `finished` allows for reading the job once `waitMs` has passed. */
@@ -34,12 +41,13 @@ export class Queue<Data = unknown> {
   readonly name: string;
   readonly #door: JobDoor;
 
-  constructor(cluster: Cluster, name: string, options: { readonly patienceMs?: number } = {}) {
+  constructor(cluster: Cluster, name: string, options: QueueOptions = {}) {
     assertArgument('new Queue', 'cluster', clusterSchema, cluster);
     assertArgument('new Queue', 'name', queueName, name);
     assertArgument('new Queue', 'options', queueOptionsSchema, options);
     this.name = name;
-    this.#door = doorTo(cluster, options);
+    const requestTimeoutMs = options.requestTimeoutMs ?? options.patienceMs ?? doorPatienceMs;
+    this.#door = doorTo(cluster, { requestTimeoutMs });
   }
 
   /** Adds a job. Resolves once a majority of the servers has it on disk. */

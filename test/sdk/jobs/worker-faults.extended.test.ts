@@ -159,10 +159,10 @@ test.serial('finished, get and close keep their limits while the server is froze
   const failure = { instanceOf: ClusterError };
   const calls = backends.flatMap(({ cluster, worker, id }) => [
     t.throwsAsync(
-      new Queue(cluster, 'q', { patienceMs: 1e9 }).finished(id, { waitMs: 1500 }),
+      new Queue(cluster, 'q', { requestTimeoutMs: 1e9 }).finished(id, { waitMs: 1500 }),
       failure,
     ),
-    t.throwsAsync(new Queue(cluster, 'q', { patienceMs: 200 }).get(id), failure),
+    t.throwsAsync(new Queue(cluster, 'q', { requestTimeoutMs: 200 }).get(id), failure),
     worker.close({ graceMs: 0 }),
   ]);
   // Without their own limits, these calls would wait for the default request timeout of 30 s.

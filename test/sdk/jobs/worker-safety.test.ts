@@ -13,8 +13,8 @@ for (const stall of ['headers', 'body']) {
     withMockGateway(
       (_, response) => stall === 'body' && response.write('{'),
       async url => {
-        const queue = new Queue(url, 'q', { patienceMs: 200 });
-        const unlimited = new Queue(url, 'q', { patienceMs: Number.POSITIVE_INFINITY });
+        const queue = new Queue(url, 'q', { requestTimeoutMs: 200 });
+        const unlimited = new Queue(url, 'q', { requestTimeoutMs: Number.POSITIVE_INFINITY });
         const writes = [queue.add('a', 1), queue.cancel('a'), queue.retry('a'), queue.pause()];
         const reads = [queue.get('a'), queue.describe(), unlimited.finished('a', { waitMs: 10 })];
         await Promise.all([

@@ -1,0 +1,42 @@
+import { unreachable } from '../../common/assert.ts';
+import { ClusterError } from '../../common/errors/cluster-error.ts';
+import { parseQuotaError } from '../../common/errors/quota-error.ts';
+import type { TransactionResult } from '../../machines/runtime/transaction.ts';
+import type { CommandAnswer } from './command-pipeline.ts';
+
+export type TransactAnswer = {
+  readonly result: TransactionResult;
+  readonly leader: string;
+  /** Term and index of the log entry that applied the transaction. */
+  readonly term: number;
+  readonly index: number;
+  /** True if this is the stored result of an earlier request with the same idempotency key. */
+  readonly isReplay: boolean;
+  /** Milliseconds for which idempotency keys are retained. Undefined if no key was given. */
+  readonly windowMs: number | undefined;
+};
+
+/** Converts a command's result to the public response, or throws its ClusterError. */
+export function transactAnswerOf({ result, leader, term, index }: CommandAnswer): TransactAnswer {
+  const quotaError = result.type === 'aborted' ? parseQuotaError(result.reason) : undefined;
+  if (quotaError !== undefined) throw quotaError;
+  switch (result.type) {
+    case 'done':
+    case 'aborted':
+      return { result, leader, term, index, isReplay: false, windowMs: undefined };
+    case 'remembered': {
+      const { type: _, ...remembered } = result;
+      return { ...remembered, leader };
+    }
+    case 'keyReused':
+      throw new ClusterError('keyConflict', 'the Idempotency-Key was used for another request');
+    case 'idempotencyFull': {
+      const text = 'the storage for idempotency keys is full, and none can be evicted yet';
+      throw new ClusterError('idempotencyFull', text);
+    }
+    case 'sessionExpired':
+      throw new ClusterError('outcomeUnknown', 'the client session has expired');
+    default:
+      return unreachable(result);
+  }
+}
