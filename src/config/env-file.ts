@@ -19,28 +19,42 @@ const value = `(?:(?<quoted>${anyQuoted})|(?<plain>${unquoted}))${blank}`;
 const variable = String.raw`(?:export[ \t]+)?(?<name>[\w.-]+)`;
 const assignment = `${variable}${blank}(?<rest>=${blank}(?:${value})?)?`;
 /** `\s` includes the byte order mark. */
-const statement = new RegExp(String.raw`${blank}(?:${assignment})?(?:#[^\n]*)?\n`, 'gy');
+const validLine = String.raw`${blank}(?:${assignment})?(?:#[^\n]*)?\n`;
+const statement = new RegExp(String.raw`${validLine}|(?<invalid>[^\n]*)\n`, 'gy');
+const leadingName = new RegExp(`^${blank}${variable}`);
 
 /**
  * The variables in `file`; none if it does not exist. The last assignment of a name wins. A name
  * without `=` has no value, as in Compose. Throws a StartupError for a line that cannot be parsed.
+ * With `onlyName`, problems that do not affect that variable are ignored.
  */
-export function readEnvFile(file: string): ReadonlyMap<string, string> {
-  const text = `${readText(file).replaceAll(/\r\n?/g, '\n')}\n`;
+export function readEnvFile(file: string, onlyName?: string): ReadonlyMap<string, string> {
   const variables = new Map<string, string>();
-  let offset = 0;
+  if (onlyName !== undefined && !mayContain(file, onlyName)) return variables;
+  const text = `${readText(file).replaceAll(/\r\n?/g, '\n')}\n`;
   for (const match of text.matchAll(statement)) {
-    const { name, rest, quoted, plain = '' } = match.groups ?? {};
+    const { name, rest, quoted, plain = '', invalid } = match.groups ?? {};
     if (name !== undefined && rest !== undefined)
       variables.set(name, quoted?.slice(1, -1) ?? plain);
-    offset += match[0].length;
+    if (invalid === undefined) continue;
+    if (onlyName !== undefined && leadingName.exec(invalid)?.[1] !== onlyName) continue;
+    // The line is not quoted in the message because it may contain a secret.
+    throw new StartupError(
+      `${file}: line ${placeAt(text, match.index).line}: expected NAME=value with balanced ` +
+        'quotes; correct the line or comment it out with #',
+    );
   }
-  if (offset === text.length) return variables;
-  // The line is not quoted in the message because it may contain a secret.
-  throw new StartupError(
-    `${file}: line ${placeAt(text, offset).line}: expected NAME=value with balanced quotes; ` +
-      'correct the line or comment it out with #',
-  );
+  return variables;
+}
+
+/** Whether `name` occurs in the file, in UTF-8 or UTF-16. Leaves read errors to `readText`. */
+function mayContain(file: string, name: string): boolean {
+  try {
+    const bytes = readFileSync(file);
+    return bytes.includes(name) || bytes.includes(Buffer.from(name, 'utf16le'));
+  } catch {
+    return true;
+  }
 }
 
 function readText(file: string): string {

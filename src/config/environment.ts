@@ -77,15 +77,25 @@ const toPlayWith: typeof noWorkloads = {
   allow: { ...noWorkloads.allow, commands: ['node', 'sleep', 'python3'] },
 };
 
+/**
+ * Applies RPC_PORT from `.env`, the only setting that an SDK client needs. The rest of the file
+ * and the process environment belong to the application, and are ignored.
+ */
+export function applyClientEnvFile(nodes: Nodes, path: string): Nodes {
+  const read = readerFor(path, {}, 'RPC_PORT');
+  const rpcPort = read('RPC_PORT', portOf, 'a port from 1 to 65535');
+  return rpcPort === undefined ? nodes : numbered(nodes, rpcPort);
+}
+
 type Read = <Value>(
   name: (typeof settingNames)[number],
   parse: (text: string) => Value | undefined,
   expected: string,
 ) => Value | undefined;
 
-function readerFor(path: string, environment: Environment): Read {
+function readerFor(path: string, environment: Environment, onlyName?: string): Read {
   const file = join(dirname(path), '.env');
-  const written = Object.fromEntries(readEnvFile(file));
+  const written = Object.fromEntries(readEnvFile(file, onlyName));
   return (name, parse, expected) => {
     // An empty value counts as unset.
     const isHere = (environment[name] ?? '') !== '';

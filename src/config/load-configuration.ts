@@ -6,7 +6,7 @@ import { assertArgument, stringSchema } from '../common/errors/arguments.ts';
 import { StartupError } from '../common/errors/startup-error.ts';
 import { mebibyte } from '../common/types.ts';
 import { type ClusterConfiguration, parseConfiguration } from './cluster-configuration.ts';
-import { findEnvWarnings, withEnvironment } from './environment.ts';
+import { applyClientEnvFile, findEnvWarnings, withEnvironment } from './environment.ts';
 import { type JsonDocument, placeAt, readJsonDocument, type TextPlace } from './json-document.ts';
 import {
   completed,
@@ -42,6 +42,12 @@ export const loadConfiguration = (
   const loaded = withEnvironment(loadFile(path), path, environment);
   return { ...loaded, warnings: [...loaded.warnings, ...findEnvWarnings(path)] };
 };
+
+/** Loads the configuration for `connect()`, ignoring `.env` lines that a client does not use. */
+export function loadClientConfiguration(path: string): LoadedConfiguration {
+  const loaded = loadFile(path);
+  return { ...loaded, nodes: applyClientEnvFile(loaded.nodes, path) };
+}
 
 function loadFile(path: string): LoadedConfiguration {
   const text = readText(path);

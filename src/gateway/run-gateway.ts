@@ -46,8 +46,8 @@ export type GatewayOptions = {
   readonly ownServer?: string;
   /** Receives warnings about the listen address and allowed hosts. By default they are dropped. */
   readonly onWarning?: (sentence: string) => void;
-  /** Called with the request ID when a request fails with an internal error. */
-  readonly onError: (request: string, error: Error) => void;
+  /** Receives internal errors with their request ID. By default they become process warnings. */
+  readonly onError?: (request: string, error: Error) => void;
 };
 
 const gatewayOptionsSchema = optionsSchema({
@@ -61,7 +61,7 @@ const gatewayOptionsSchema = optionsSchema({
   allowedHosts: z.array(stringSchema).optional(),
   ownServer: stringSchema.optional(),
   onWarning: functionSchema.optional(),
-  onError: functionSchema,
+  onError: functionSchema.optional(),
 } satisfies Record<keyof GatewayOptions, z.ZodType>);
 
 export type RunningGateway = {
@@ -109,7 +109,7 @@ export async function runGateway(options: GatewayOptions): Promise<RunningGatewa
     workloads: configuration.workloads,
     nodes: configuration.nodes,
     ownServer: options.ownServer,
-    onError: options.onError,
+    onError: options.onError ?? ((_, error) => process.emitWarning(error)),
   });
   const connectionsMax = limits.httpConnectionsMax;
   const server = createDoor(handle, { ...doorLimits, connectionsMax }, streams);

@@ -16,7 +16,7 @@ import type { ClusterClient } from '../client/cluster-client.ts';
 import { checkedClientOf } from '../client/create-client.ts';
 import { assertArgument, optionsSchema, stringSchema } from '../common/errors/arguments.ts';
 import { StartupError } from '../common/errors/startup-error.ts';
-import { loadConfiguration } from '../config/load-configuration.ts';
+import { loadClientConfiguration } from '../config/load-configuration.ts';
 
 export {
   ClusterClient,
@@ -113,6 +113,5 @@ export function connect(options: ConnectOptions = {}): ClusterClient {
   }
   assertArgument('connect', 'options', connectSchema, options);
   const { config = process.env['GOSSIP_RAFT_CONFIG'] ?? 'cluster-configuration.json' } = options;
-  // Ignore the application's environment, where RPC_PORT may mean something else.
-  return checkedClientOf(loadConfiguration(resolve(config), {}), { connectsAtOnce: false });
+  return checkedClientOf(loadClientConfiguration(resolve(config)), { connectsAtOnce: false });
 }

@@ -20,7 +20,7 @@ import type { Transport, TransportListener } from '../transport/peer/transport.t
 import { Foreigners } from './core/foreign-peers.ts';
 import { memoryWarnings, tailBudgetBytes } from './core/memory-budget.ts';
 import type { ServerContext } from './core/server-context.ts';
-import { assertServerOptions, type ServerOptions } from './core/server-options.ts';
+import { assertServerOptions, type ServerOptions, throwUncaught } from './core/server-options.ts';
 import { bootReplica } from './lifecycle/boot-replica.ts';
 import { textRecordsFor } from './lifecycle/create-text-mirror.ts';
 import { diskSentence } from './lifecycle/disk-error-message.ts';
@@ -70,11 +70,11 @@ const silenceTimeouts = 3;
 export async function runServer(options: ServerOptions): Promise<RunningServer> {
   assertPosixPlatform('running a server');
   assertServerOptions(options);
-  const { configuration, dataRoot, nodeId } = options;
+  const { configuration, dataRoot, nodeId, logFormat = 'text' } = options;
   const endpoint = endpointOf(options);
   const file = join(resolveOutputRoot(dataRoot, nodeId), 'logs', `${nodeId}.log`);
   const { isDebug } = options.settings;
-  const eventLog = new EventLog({ name: nodeId, format: options.logFormat, file, isDebug });
+  const eventLog = new EventLog({ name: nodeId, format: logFormat, file, isDebug });
   for (const warning of configuration.warnings) eventLog.say('warn', warning);
   for (const warning of memoryWarnings(configuration.limits)) eventLog.say('warn', warning);
 
@@ -351,7 +351,7 @@ function fatalHandler(options: ServerOptions, eventLog: EventLog): (sentence: st
     if (isOver) return;
     isOver = true;
     eventLog.sayLast(sentence);
-    options.onFatal(sentence);
+    (options.onFatal ?? throwUncaught)(sentence);
   };
 }
 

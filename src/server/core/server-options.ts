@@ -19,20 +19,23 @@ export type ServerOptions = {
   readonly configuration: LoadedConfiguration;
   /** Parent of the data directory. The server stores its data in `<dataRoot>/<nodeId>`. */
   readonly dataRoot: string;
-  /** Format of log lines: `text` or `json`. */
-  readonly logFormat: LogFormat;
+  /** Format of log lines: `text` (default) or `json`. */
+  readonly logFormat?: LogFormat;
   /** Per-process settings, such as debug logging, that are not in the cluster configuration. */
   readonly settings: ServerSettings;
-  /** Whether to mirror the applied log, the term and vote, and protocol events to text files. */
-  readonly hasTextRecords: boolean;
+  /** Whether to mirror the log, term, vote and protocol events to text files. Default: false. */
+  readonly hasTextRecords?: boolean;
   /** Whether to mirror jobs and recent log entries to the SQLite file `raft.db`. Default: false. */
   readonly hasDatabase?: boolean;
   /** Network faults to inject, for tests and demonstrations. Default: none. */
   readonly troubles?: Troubles | undefined;
-  /** Called once if the server cannot continue, with a message for the operator. */
-  readonly onFatal: (sentence: string) => void;
-  /** Called after the server has been removed from the cluster. */
-  readonly onRemoved: () => void;
+  /**
+   * Called once if the server cannot continue, with a message for the operator.
+   * By default, the message is thrown as an uncaught exception, which ends the process.
+   */
+  readonly onFatal?: (sentence: string) => void;
+  /** Called after the server has been removed from the cluster. Default: only log the removal. */
+  readonly onRemoved?: () => void;
 };
 
 // JavaScript callers may omit flags and settings, which are then off.
@@ -51,9 +54,16 @@ const serverOptionsSchema = optionsSchema({
   hasTextRecords: flag,
   hasDatabase: flag,
   troubles: optionsSchema({ hasBadLinks: flag, hasMoreElections: flag }).optional(),
-  onFatal: functionSchema,
-  onRemoved: functionSchema,
+  onFatal: functionSchema.optional(),
+  onRemoved: functionSchema.optional(),
 } satisfies Record<keyof ServerOptions, z.ZodType>);
+
+/** The default `onFatal`. It throws outside the caller's stack, so no `catch` can hide it. */
+export function throwUncaught(message: string): void {
+  process.nextTick(() => {
+    throw new Error(message);
+  });
+}
 
 export function assertServerOptions(options: ServerOptions): void {
   assertArgument('runServer', 'options', serverOptionsSchema, options);

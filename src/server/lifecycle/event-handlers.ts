@@ -75,5 +75,5 @@ function leaveBehind(options: ServerOptions, eventLog: EventLog): void {
   const directory = join(options.dataRoot, options.nodeId);
   const advice = 'to rejoin, start the server and add it to the cluster again';
   eventLog.say('info', `the removed server's data is still in ${directory}: ${advice}`);
-  options.onRemoved();
+  options.onRemoved?.();
 }
