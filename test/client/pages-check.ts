@@ -38,8 +38,11 @@ function wrongOf(page: Page): string | undefined {
   for (const [place, taken] of seqs.entries()) {
     const rest = seqs.filter((_, at) => at !== place);
     const expected = rest.length === 0 || place < seqs.length - 1 ? taken : undefined;
-    if (gapOf({ ...page, seqs: rest }) !== expected) return `wrong result after removing entry ${taken}`;
+    if (gapOf({ ...page, seqs: rest }) !== expected)
+      return `wrong result after removing entry ${taken}`;
   }
   const shifted = seqs.map(seq => seq + 1);
-  return gapOf({ ...page, seqs: shifted }) === seqs[0] ? undefined : 'a late start was not reported as a gap';
+  return gapOf({ ...page, seqs: shifted }) === seqs[0]
+    ? undefined
+    : 'a late start was not reported as a gap';
 }

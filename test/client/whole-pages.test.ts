@@ -55,7 +55,10 @@ const leaders: readonly (readonly [title: string, shows: Holding['shows']])[] = 
   ['omits the first entries', (from, limit) => whole(from, limit).slice(2)],
   ['wrongly returns an empty page', () => []],
   ['returns the wrong range', (_, limit) => whole(1, limit).map(n => n + 7)],
-  ['duplicates an entry', (from, limit) => whole(from, limit).flatMap(n => (n === 4 ? [4, 4] : [n]))],
+  [
+    'duplicates an entry',
+    (from, limit) => whole(from, limit).flatMap(n => (n === 4 ? [4, 4] : [n])),
+  ],
 ];
 
 for (const [title, shows] of leaders) {
@@ -87,7 +90,10 @@ test('readEntries fails with unreadable when no server has a complete page', asy
   if (!(error instanceof ClusterError)) return;
   t.is(error.code, 'unreadable');
   t.is(error.outcome, 'rejected');
-  t.regex(error.message, /n0 is missing journal entry 2; object 2 cannot be read here; n2 is missing/);
+  t.regex(
+    error.message,
+    /n0 is missing journal entry 2; object 2 cannot be read here; n2 is missing/,
+  );
 });
 
 test("entries from a follower are limited to the leader's last sequence number", async t => {

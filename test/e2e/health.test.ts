@@ -8,7 +8,7 @@ type Readiness = Pick<ClusterBody, 'health' | 'reason' | 'survives'>;
 
 test.serial('a server that only answers us is no server that takes part', async t => {
   const cluster = await TestCluster.start(t, { hasProxies: true });
-  t.like(await cluster.reaches('GREEN'), { reason: 'all 3 servers take part', survives: 1 });
+  t.like(await cluster.reaches('GREEN'), { reason: 'all 3 servers are healthy', survives: 1 });
   const leader = await cluster.leader();
   const [cutOff = '', other = ''] = cluster.ids.filter(id => id !== leader);
   cluster.cut(cutOff, leader);

@@ -148,8 +148,8 @@ test.serial('a cluster that is not there is one sentence, soon', async t => {
   await refuseAll(t, [
     [/no leader was found in time/, 'kv', 'GET', 'a', ...at],
     [/no leader was found in time/, 'kv', 'SET', 'a', 'b', ...at],
-    [/no server can be reached/, 'member', 'list', ...at],
-    [/no server can be reached/, 'member', 'remove', 'n0', ...at],
+    [/no cluster member is reachable/, 'member', 'list', ...at],
+    [/no cluster member is reachable/, 'member', 'remove', 'n0', ...at],
     [/no leader was found in time/, 'leader', 'transfer', ...at],
     [/no leader was found in time/, 'backup', join(cluster.folder, 'x.backup'), ...at],
   ]);

@@ -265,7 +265,7 @@ test('decoding rejects unsafe integers, unknown roles and missing fields', t => 
   const readWith = (fields: object) => () =>
     readFact(byLibrary.write({ ...inLibraryWords(fact('n1')), ...fields }));
   t.throws(readWith({ term: 2 ** 53 - 1 }), { message: /fact\.term is 9007199254740991/ });
-  t.throws(readWith({ last: { term: 2 ** 60, index: 1 } }), { message: /fact: a number/ });
+  t.throws(readWith({ last: { term: 2 ** 60, index: 1 } }), { message: /fact: varint/ });
   t.throws(readWith({ role: 'ROLE_UNSPECIFIED' }), { message: /fact\.role/ });
   t.throws(readWith({ role: 99 }), { message: /fact\.role/ });
   t.throws(readWith({ durable: undefined }), { message: /fact\.durable is missing/ });

@@ -116,7 +116,8 @@ function departureOf({ id }: MemberView, members: readonly MemberView[]): string
   const stayers = members.filter(
     one => one.standing === 'voter' && !one.isLeaving && !one.isFollowing,
   );
-  if (stayers.length > 0) return `${id} will be removed once ${namesOf(stayers)} can reach the leader`;
+  if (stayers.length > 0)
+    return `${id} will be removed once ${namesOf(stayers)} can reach the leader`;
   return `${id} is leaving`;
 }
 
@@ -126,12 +127,14 @@ function awaitingOf({ id, address, fact }: MemberView, members: readonly MemberV
     return `${id} was added: waiting for it to start at ${address}`;
   }
   return (
-    `${id} was added, but supports only feature level ${fact.commandLevel} and the cluster ` + `uses level ${level}: upgrade that server`
+    `${id} was added, but supports only feature level ${fact.commandLevel} and the cluster ` +
+    `uses level ${level}: upgrade that server`
   );
 }
 
 function catchUpOf({ id, fact }: MemberView, members: readonly MemberView[]): string {
-  if (fact?.role === 'fresh') return `${id} started with another data directory: replace the member`;
+  if (fact?.role === 'fresh')
+    return `${id} started with another data directory: replace the member`;
   const last = Math.max(0, ...members.map(one => one.fact?.last.index ?? 0));
   return `${id} is catching up: it has ${fact?.durable.index ?? 0} of ${last} entries`;
 }

@@ -80,7 +80,8 @@ export class ByteReader {
 
   utf8(maxBytes: number): string {
     const sizeBytes = this.count();
-    if (sizeBytes > maxBytes) throw this.#malformed(`oversized string (${sizeBytes} bytes, limit ${maxBytes})`);
+    if (sizeBytes > maxBytes)
+      throw this.#malformed(`oversized string (${sizeBytes} bytes, limit ${maxBytes})`);
     this.#demand(sizeBytes);
     if (sizeBytes <= shortMaxBytes && this.#isAscii(sizeBytes)) return this.latin1(sizeBytes);
     try {

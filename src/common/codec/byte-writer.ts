@@ -101,7 +101,9 @@ export class ByteWriter {
     const isPlain = text.length <= shortMaxLength && isAscii(text);
     const sizeBytes = isPlain ? text.length : Buffer.byteLength(text);
     if (sizeBytes > maxBytes)
-      throw new UnfitValue(`cannot encode a string of ${sizeBytes} bytes: the limit is ${maxBytes}`);
+      throw new UnfitValue(
+        `cannot encode a string of ${sizeBytes} bytes: the limit is ${maxBytes}`,
+      );
     this.count(sizeBytes);
     if (isPlain) {
       this.latin1(text);

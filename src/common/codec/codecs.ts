@@ -85,7 +85,10 @@ export const identifier = ({ max }: { readonly max: number }): Shape<string> => 
     read: reader => {
       if (flag.read(reader)) return readUuid(reader);
       const value = any.read(reader);
-      demand(bytesOfUuid(value) === undefined, 'non-canonical identifier: UUID encoded as a string');
+      demand(
+        bytesOfUuid(value) === undefined,
+        'non-canonical identifier: UUID encoded as a string',
+      );
       return value;
     },
   };

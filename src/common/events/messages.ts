@@ -40,22 +40,25 @@ type Sentences = {
 
 const sentences: Sentences = {
   clusterFounded: ({ members }) => info(`joined the cluster with members ${members.join(', ')}`),
-  clusterIdentified: ({ clusterId }) =>
-    info(`the cluster had no ID and was assigned ${clusterId}`),
+  clusterIdentified: ({ clusterId }) => info(`the cluster had no ID and was assigned ${clusterId}`),
   configUnrelated: () =>
     warn(
-      'this server was removed while offline and all other members were replaced, so it ' + 'cannot participate; to rejoin, delete its data, add it as a new server and restart ' + 'it',
+      'this server was removed while offline and all other members were replaced, so it ' +
+        'cannot participate; to rejoin, delete its data, add it as a new server and restart ' +
+        'it',
     ),
   implausible: ({ server, what }) =>
     warn(
-      `dropped a message from ${server}: ${what}, which exceeds the sanity bounds; check ` + 'that server for software or hardware faults',
+      `dropped a message from ${server}: ${what}, which exceeds the sanity bounds; check ` +
+        'that server for software or hardware faults',
     ),
   foreignCluster: event => warn(foreignText(event)),
   waitingForServers: ({ missing }) =>
     info(`waiting for ${missing.join(', ')} to bootstrap the cluster`),
   waitingToBeAdded: ({ by }) =>
     info(
-      `waiting to be added: this server is not a member of the cluster of ${by}; add it to ` + 'the configuration file of a running server, or with "gossip-raft member add"',
+      `waiting to be added: this server is not a member of the cluster of ${by}; add it to ` +
+        'the configuration file of a running server, or with "gossip-raft member add"',
     ),
   learnerAdded: ({ id }) => info(`${id} joined as a learner and will vote once it has caught up`),
   voterAdded: ({ id, voters }) => info(`${id} is now a voter; voters: ${voters.join(', ')}`),
@@ -77,14 +80,15 @@ const sentences: Sentences = {
     ),
   leftBefore: () =>
     info(
-      'this server was removed from the cluster before this start; add it again to rejoin ' + 'with its existing data',
+      'this server was removed from the cluster before this start; add it again to rejoin ' +
+        'with its existing data',
     ),
   foreignDirectory: () =>
     warn(
-      'this server cannot participate: it is registered with another data directory (this ' + 'one was wiped); restore the old directory, or run "gossip-raft member replace"',
+      'this server cannot participate: it is registered with another data directory (this ' +
+        'one was wiped); restore the old directory, or run "gossip-raft member replace"',
     ),
-  preVoteStarted: ({ term }) =>
-    info(`no leader contact in term ${term}: starting pre-vote`),
+  preVoteStarted: ({ term }) => info(`no leader contact in term ${term}: starting pre-vote`),
   electionStarted: ({ term }) => info(`election started for term ${term}`),
   voteGranted: ({ candidate, term }) => info(`voted for ${candidate} in term ${term}`),
   voteDenied: ({ candidate, term }) => info(`denied vote to ${candidate} in term ${term}`),
@@ -112,20 +116,22 @@ const sentences: Sentences = {
   committed: ({ position, isLeader }) =>
     info(`${isLeader ? 'committed' : 'learned of the commit'} up to ${positionText(position)}`),
   truncated: ({ fromIndex, source }) =>
-    warn(
-      `truncated uncommitted entries from index ${fromIndex}: they conflict with ${source}`,
-    ),
+    warn(`truncated uncommitted entries from index ${fromIndex}: they conflict with ${source}`),
   truncationRefused: ({ fromIndex, source }) =>
     warn(`rejected sync source ${source}: its log conflicts with committed entry ${fromIndex}`),
   logLost: ({ heldBefore, last }) =>
     error(
-      'log entries were lost: peers report that this server had persisted ' + `${positionText(heldBefore)}, but its log ends at ${positionText(last)}. It will not ` + 'vote until it has caught up with a leader; check the disk',
+      'log entries were lost: peers report that this server had persisted ' +
+        `${positionText(heldBefore)}, but its log ends at ${positionText(last)}. It will not ` +
+        'vote until it has caught up with a leader; check the disk',
     ),
   logRecovered: ({ position }) =>
     info(`log recovered up to ${positionText(position)}; this server can vote again`),
   majorityLost: ({ lost }) =>
     error(
-      `no leader can be elected safely: ${lost.join(', ')} lost log entries, and the other ` + 'voters are not a majority. Restore the lost files, or create a new cluster from the ' + 'most complete data directory (gossip-raft recover)',
+      `no leader can be elected safely: ${lost.join(', ')} lost log entries, and the other ` +
+        'voters are not a majority. Restore the lost files, or create a new cluster from the ' +
+        'most complete data directory (gossip-raft recover)',
     ),
   pullRefused: ({ source }) => info(`${source} has no entries that extend the local log`),
   requestReceived: ({ operation }) => info(`received ${operation}`),
@@ -135,11 +141,13 @@ const sentences: Sentences = {
   serviceEnded: ({ service, node, why }) =>
     info(`ended ${service}${node === undefined ? '' : ` on ${node}`}: ${why}`),
   nodeLost: ({ node }) => warn(`lost node ${node}: rescheduling its services`),
-  snapshotWanted: ({ source }) => info(`log is too far behind: requesting a snapshot from ${source}`),
+  snapshotWanted: ({ source }) =>
+    info(`log is too far behind: requesting a snapshot from ${source}`),
   snapshotInstalled: ({ position }) => info(`installed a snapshot at ${positionText(position)}`),
   timingDiffers: ({ peer, theirs, ours }) =>
     warn(
-      `timing settings differ between ${peer} (${timingText(theirs)}) and this server ` + `(${timingText(ours)}); make them the same, then restart the servers one at a time`,
+      `timing settings differ between ${peer} (${timingText(theirs)}) and this server ` +
+        `(${timingText(ours)}); make them the same, then restart the servers one at a time`,
     ),
   diskStalled: () => warn('disk writes have stalled'),
   diskRecovered: () => info('disk writes have resumed'),
@@ -165,8 +173,10 @@ type Foreign = Extract<ClusterEvent, { type: 'foreignCluster' }>;
 function foreignText({ server, clusterId, address, isAnswer }: Foreign): string {
   const cluster = clusterId === undefined ? 'another cluster' : `the cluster ${clusterId}`;
   return isAnswer
-    ? `the address of ${server}${address === undefined ? '' : `, ${address},`} now belongs ` + `to ${cluster} instead of this one: correct the port in the configuration file`
-    : `dropped a message from ${server} of ${cluster}, which mistakes this server for a ` + 'peer; correct the port in its configuration file, or stop it';
+    ? `the address of ${server}${address === undefined ? '' : `, ${address},`} now belongs ` +
+        `to ${cluster} instead of this one: correct the port in the configuration file`
+    : `dropped a message from ${server} of ${cluster}, which mistakes this server for a ` +
+        'peer; correct the port in its configuration file, or stop it';
 }
 
 function changeText(change: MemberChange): string {

@@ -84,9 +84,27 @@ type Case = readonly [
 
 const awaited = { directoryId: undefined, isVoter: false };
 export const healthCases: readonly Case[] = [
-  ['three healthy servers are GREEN', { n0: {}, n1: {}, n2: {} }, 'GREEN', /^all 3 servers are healthy$/, 1],
-  ['five servers tolerate two failures', { n0: {}, n1: {}, n2: {}, n3: {}, n4: {} }, 'GREEN', /^all 5 servers/, 2],
-  ['two servers tolerate no failure', { n0: {}, n1: {} }, 'GREEN', /^all 2 servers are healthy$/, 0],
+  [
+    'three healthy servers are GREEN',
+    { n0: {}, n1: {}, n2: {} },
+    'GREEN',
+    /^all 3 servers are healthy$/,
+    1,
+  ],
+  [
+    'five servers tolerate two failures',
+    { n0: {}, n1: {}, n2: {}, n3: {}, n4: {} },
+    'GREEN',
+    /^all 5 servers/,
+    2,
+  ],
+  [
+    'two servers tolerate no failure',
+    { n0: {}, n1: {} },
+    'GREEN',
+    /^all 2 servers are healthy$/,
+    0,
+  ],
   ['a single server is GREEN', { n0: {} }, 'GREEN', /^the server is healthy$/, 0],
   [
     'a server is down',

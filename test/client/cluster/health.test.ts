@@ -37,7 +37,8 @@ test("a joining server below the cluster's feature level is reported as needing 
   const awaited = { isVoter: false, directoryId: undefined };
   const added = viewOf({ n0: { commandLevel: 2 }, n1: {}, n2: { member: awaited } });
   t.deepEqual(added.changes, [
-    'n2 was added, but supports only feature level 1 and the cluster uses level 2: ' + 'upgrade that server',
+    'n2 was added, but supports only feature level 1 and the cluster uses level 2: ' +
+      'upgrade that server',
   ]);
   const same = viewOf({ n0: { commandLevel: 1 }, n1: {}, n2: { member: awaited } });
   t.deepEqual(same.changes, ['n2 was added: waiting for it to start at localhost:2']);

@@ -6,18 +6,18 @@ import { clientOfFakes } from '../../fixtures/fake-servers.ts';
 const none = { leader: undefined, isFounded: true };
 const cases: readonly (readonly [Search, code: ClusterErrorCode, pattern: RegExp])[] = [
   [{ ...none, heard: [], silent: ['n0', 'n1'] }, 'noLeader', /none of n0, n1 responded/],
-  [
-    { ...none, heard: ['n0'], silent: ['n1', 'n2'] },
-    'noLeader',
-    /no quorum, cannot reach n1, n2$/,
-  ],
+  [{ ...none, heard: ['n0'], silent: ['n1', 'n2'] }, 'noLeader', /no quorum, cannot reach n1, n2$/],
   [{ ...none, heard: ['n0', 'n1'], silent: ['n2'] }, 'noLeader', /n0, n1 responded .* elected/],
   [
     { ...none, heard: ['n0', 'n1'], silent: ['n2'], isFounded: false },
     'noLeader',
     /not bootstrapped yet: waiting for n2$/,
   ],
-  [{ ...none, heard: ['n0'], silent: ['n1'], leader: 'n0' }, 'overloaded', /^the leader n0 did not/],
+  [
+    { ...none, heard: ['n0'], silent: ['n1'], leader: 'n0' },
+    'overloaded',
+    /^the leader n0 did not/,
+  ],
 ];
 
 test('the no-leader error explains the result of the last search', t => {

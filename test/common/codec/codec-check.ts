@@ -30,7 +30,8 @@ export function wrongOfValue(shape: Shape<unknown>, seed: number): string | unde
     if (again(shape, bytes.subarray(0, length)) !== undefined)
       return `${hex} still decodes when truncated to ${length} bytes`;
   }
-  if (again(shape, Buffer.concat([bytes, Buffer.of(0)])) !== undefined) return `${hex} decodes with a trailing byte`;
+  if (again(shape, Buffer.concat([bytes, Buffer.of(0)])) !== undefined)
+    return `${hex} decodes with a trailing byte`;
   return wrongOfFlips(shape, bytes, seed);
 }
 

@@ -33,7 +33,11 @@ export const toldLeaderships: readonly {
     events: [won, waits, lost, isOver],
     sentences: [waiting, 'Error occurred while sending RPC to Node 2.', leads],
   },
-  { what: 'without an old lease, the election winner is logged as leader at once', events: [won], sentences: [leads] },
+  {
+    what: 'without an old lease, the election winner is logged as leader at once',
+    events: [won],
+    sentences: [leads],
+  },
   {
     what: 'each heartbeat round logs a lease renewal',
     events: [won, round, round],
