@@ -4,8 +4,8 @@ import { type AddressInfo, createServer, type Socket } from 'node:net';
 const answer = 'HTTP/1.1 200 OK\r\ncontent-length: 2\r\n\r\nok';
 
 /**
- * Answers every request at once, without a look at it: what a generator of load reaches here is
- * its own limit. All requests of a connection must be of one length.
+ * Starts an HTTP server that responds to every request immediately, without parsing it, to measure
+ * the limit of the load generator. All requests on a connection must have the same length.
  */
 export async function answerAtOnce(): Promise<{
   readonly url: string;
@@ -34,7 +34,7 @@ export async function answerAtOnce(): Promise<{
   };
 }
 
-/** Its head comes in one piece. */
+/** Returns the total length of a request. Assumes that its headers arrive in one chunk. */
 function lengthOf(request: Buffer): number {
   const head = request.subarray(0, request.indexOf('\r\n\r\n') + 4).toString('latin1');
   return head.length + Number(/^content-length: (\d+)/im.exec(head)?.[1] ?? 0);

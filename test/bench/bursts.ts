@@ -8,24 +8,25 @@ import type { Member, Sender, Side, Work } from './side.ts';
 import type { LoadRow } from './suites.ts';
 
 /*
- * Bursts take turns, so that what else the machine does meets all sides, and ratios are taken run
- * by run. Warm by count: compilers need that many requests, however long they take.
+ * Load is sent in bursts that alternate between the targets, so background noise affects all of
+ * them and ratios can be computed per run. Warm-up is a request count rather than a duration,
+ * because JIT compilation depends on the number of calls.
  */
 
 export type Bench = {
-  /** Of all counts and times: 1 is worth reading, less shows that it works. */
+  /** Multiplies all counts and durations. Use 1 for real measurements and less for a smoke test. */
   readonly scale: number;
   readonly runs: number;
-  /** Whom it is compared with. */
+  /** Starts the system to compare against, if any. */
   readonly beside: ((servers: number) => Promise<Side>) | undefined;
-  /** A row is done, with what has come of it at each side. */
+  /** Called when a row finishes, with one result per target. */
   done(...results: readonly Result[]): void;
 };
 
 const warmUpPuts = 65_000;
 const warmUpClients = 64;
 const burstSeconds = 2;
-/** At a fixed rate nothing hurries: rare pauses need time to be seen. */
+/** Fixed-rate runs are longer than bursts, so that they include rare pauses. */
 const fixedRateSeconds = 4;
 const burstMaxBytes = 96 * 1024 * 1024;
 const perClientPerSecond = 20;
@@ -33,20 +34,20 @@ const probeMin = 20;
 const kibibyte = 1024;
 export const aPut: Work = { type: 'put', objects: 1, bytes: 256 };
 
-/** On which the rows of a suite are played. */
+/** The running clusters and the settings shared by the rows of a suite. */
 type Stage = {
   readonly suite: string;
   readonly sides: readonly Side[];
-  /** Puts a second that all of them can do; 0 where nobody asks. */
+  /** Puts per second that the slowest target sustains, or 0 if no row needs this value. */
   readonly capacity: number;
   readonly bench: Bench;
 };
 
-/** One of those who can do the work of a row, and what has come of it. */
+/** A target that supports a row's workload, with its results so far. */
 type Contender = {
   readonly side: Side;
   readonly send: Sender;
-  /** Over HTTP. */
+  /** Undefined if the workload is sent through the SDK instead of HTTP. */
   readonly requests: readonly HttpRequest[] | undefined;
   readonly runs: Figures[];
   command: string;
@@ -73,7 +74,7 @@ export async function runLoads(
   }
 }
 
-/** Puts; how many there were. */
+/** Sends the warm-up puts and returns their count. */
 export async function warmUp(puts: readonly HttpRequest[], { scale }: Bench): Promise<number> {
   const count = atLeast(warmUpClients, warmUpPuts * scale);
   await sendAll(puts, { clients: warmUpClients, count });
@@ -87,7 +88,7 @@ async function runRow(row: LoadRow, stage: Stage): Promise<readonly Result[]> {
   try {
     const perSecond = row.ofCapacity && capacity * row.ofCapacity;
     const load = perSecond ? fixedRate(perSecond, bench) : await burstOf(row, able, bench);
-    // The first one warms up, and who comes second finds another machine: so they take turns.
+    // Run -1 is a warm-up. The order alternates because one burst affects the next.
     for (let run = -1; run < bench.runs; run += 1) {
       for (const one of run % 2 === 0 ? able : able.toReversed()) {
         const figures = await burst(one, row.work, load);
@@ -97,7 +98,7 @@ async function runRow(row: LoadRow, stage: Stage): Promise<readonly Result[]> {
     const [ours] = able;
     if (ours !== undefined) ours.runs[0] = { ...ours.runs[0], ...(await alone(ours, load)) };
   } catch (error) {
-    // The rest of a long report is worth having.
+    // Record the failure and continue with the rest of the report.
     problem = (error as Error).message;
   }
   return able.map(({ side, runs, command }) => ({
@@ -106,7 +107,7 @@ async function runRow(row: LoadRow, stage: Stage): Promise<readonly Result[]> {
   }));
 }
 
-/** One, or none: it has nothing like it. */
+/** Returns one participant, or none if the target does not support the workload. */
 function contendersFor(work: Work, side: Side): Contender[] {
   const requests = side.requests(work);
   const send = side.ownClient?.(work) ?? (requests && (load => sendAll(requests, load)));
@@ -115,7 +116,7 @@ function contendersFor(work: Work, side: Side): Contender[] {
 
 const atLeast = (least: number, count: number): number => Math.max(least, Math.round(count));
 
-/** As many requests as the slower one answers in the time of a burst. */
+/** Sizes a burst to the number of requests that the slowest target handles in `burstSeconds`. */
 async function burstOf(
   { work, clients }: Pick<LoadRow, 'work' | 'clients'>,
   able: readonly Pick<Contender, 'send'>[],
@@ -131,14 +132,16 @@ async function burstOf(
   return { clients, count: atLeast(2 * clients, count) };
 }
 
-/** Many clients, each of which seldom has to wait for an answer before its next turn. */
+/**
+ * Spreads a fixed rate over enough clients that a request is rarely delayed by the previous one.
+ */
 function fixedRate(perSecond: number, { scale }: Bench): HttpLoad {
   const clients = Math.ceil(perSecond / perClientPerSecond);
   const turns = atLeast(2, perClientPerSecond * fixedRateSeconds * scale);
   return { clients, count: clients * turns, perSecond };
 }
 
-/** Puts a second that each of them can do. */
+/** Measures the puts per second of the slowest target. */
 async function capacityOf(sides: readonly Side[], bench: Bench): Promise<number> {
   const able = sides.flatMap(side => contendersFor(aPut, side));
   const load = await burstOf({ work: aPut, clients: warmUpClients }, able, bench);
@@ -149,7 +152,7 @@ async function capacityOf(sides: readonly Side[], bench: Bench): Promise<number>
   return Math.min(...rates);
 }
 
-/** What the generator makes of it when nothing has to be done for an answer. */
+/** Measures the load generator's own throughput and latency against a no-op server. */
 async function alone({ requests }: Contender, load: HttpLoad): Promise<Figures> {
   if (requests === undefined) return {};
   const server = await answerAtOnce();
@@ -176,17 +179,17 @@ async function burst(contender: Contender, work: Work, load: HttpLoad): Promise<
   const grown = (name: keyof typeof before.counts): number =>
     after.counts[name] - before.counts[name];
   if (work.type === 'put') mustHave(grown('objects'), load.count * work.objects, side.name);
-  const servers = members.filter(({ role }) => role !== 'client server');
+  const servers = members.filter(({ role }) => role !== 'gateway');
   const cpuOf = (role: Member['role']): number =>
     (after.used.cpuUs[role] - before.used.cpuUs[role]) / load.count;
-  const clientServer = members.find(({ role }) => role === 'client server');
+  const clientServer = members.find(({ role }) => role === 'gateway');
   return {
     ...{ rate: load.count / seconds, ...latenciesOf(microseconds) },
     ...{ leaderCpu: cpuOf('leader'), followerCpu: cpuOf('follower') / (servers.length - 1) },
-    cpu: cpuOf('leader') + cpuOf('follower') + cpuOf('client server'),
+    cpu: cpuOf('leader') + cpuOf('follower') + cpuOf('gateway'),
     memory: Math.max(...servers.map(({ pid }) => residentMiB(pid))),
     ...(clientServer && {
-      clientServerCpu: cpuOf('client server'),
+      clientServerCpu: cpuOf('gateway'),
       clientServerMemory: residentMiB(clientServer.pid),
     }),
     syncs: grown('syncs') / servers.length / load.count,
@@ -199,7 +202,7 @@ async function burst(contender: Contender, work: Work, load: HttpLoad): Promise<
 
 function mustHave(found: number, expected: number, name: string): void {
   if (!Number.isFinite(found) || found === expected) return;
-  throw new Error(`${name} has acknowledged ${expected} objects, and its log has ${found} of them`);
+  throw new Error(`${name} acknowledged ${expected} objects, but its log contains ${found}`);
 }
 
 function usedBy(members: readonly Member[]) {
@@ -209,7 +212,7 @@ function usedBy(members: readonly Member[]) {
     cpuUs: {
       leader: cpuOfProcesses(pidsOf('leader')),
       follower: cpuOfProcesses(pidsOf('follower')),
-      'client server': cpuOfProcesses(pidsOf('client server')),
+      'gateway': cpuOfProcesses(pidsOf('gateway')),
     },
     bytes: bytesSent(leader, new Set(pidsOf('follower').map(({ pid }) => pid))),
   };

@@ -5,8 +5,8 @@ import { type KeyWork, value } from './side.ts';
 const key = 'bench';
 
 /**
- * What `gossip-raft/client` does from one process, which is this one: it takes more of the machine
- * than a generator that does nothing with the answers. Throws unless all succeed.
+ * Sends the load through `gossip-raft/client` from this process. The SDK uses more CPU than h2load,
+ * which discards the responses. Throws if any request fails.
  */
 export async function sendByClient(
   keys: TextKeys,
@@ -31,6 +31,6 @@ export async function sendByClient(
   return {
     seconds: (performance.now() - startedAt) / 1000,
     microseconds: took.sort(),
-    command: `TextKeys of gossip-raft/client: ${type}, ${clients} at a time, ${count} in all`,
+    command: `TextKeys from gossip-raft/client: ${type}, concurrency ${clients}, ${count} requests`,
   };
 }

@@ -8,9 +8,8 @@ import { benchReport } from './report.ts';
 import { benchServices } from './services.ts';
 
 /*
- * `npm run bench -- jobs`, `-- many-jobs 1000000`, `-- moves 20`, `-- services 20`,
- * `-- failover 20 etcd`, `-- zones`, `-- report`: real clusters under load, beside their peers, and
- * beside what they were.
+ * Entry point for the benchmarks that run real clusters: `npm run bench -- jobs`, `-- many-jobs
+ * 1000000`, `-- moves 20`, `-- services 20`, `-- failover 20 etcd`, `-- zones` and `-- report`.
  */
 
 const benches: Readonly<Record<string, (...words: string[]) => Promise<void>>> = {

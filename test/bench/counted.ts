@@ -11,12 +11,14 @@ const clients = 32;
 const runsMax = 3;
 const patienceMs = 600_000;
 
-/** Whether its sender was told that it is there, that it never will be, or neither. */
+/** The outcome of a write as reported to the client. */
 type Outcome = 'acknowledged' | 'refused' | 'unknown';
 type Sent = { readonly outcomes: ReadonlyMap<string, Outcome>; readonly microseconds: number[] };
 type Message = { readonly id: string; readonly text: string };
 
-/** Sends objects that can be told apart, and looks for each of them in the end. */
+/**
+ * Appends objects with unique IDs, then checks the journal for lost, duplicate and phantom entries.
+ */
 export async function runCounted(
   suite: string,
   rows: readonly CountedRow[],
@@ -73,7 +75,7 @@ async function sendEach(
     }
   };
   const killing = async (): Promise<void> => {
-    await until('half of them', () => outcomes.size >= messages.length / 2, patienceMs);
+    await until('half of the messages to be sent', () => outcomes.size >= messages.length / 2, patienceMs);
     const leader = await cluster.leader();
     await cluster.kill(leader);
     cluster.startServer(leader);
@@ -94,14 +96,14 @@ async function entriesFrom(cluster: TestCluster, first: number): Promise<readonl
   for (let from: number | null = first; from !== null; ) {
     const { status, body }: Answer<{ entries: EntryBody[]; next: number | null }> =
       await cluster.get(`/v1/entries?from=${from}&limit=5000`);
-    if (status !== 200) throw new Error(`entries: ${JSON.stringify(body)}`);
+    if (status !== 200) throw new Error(`reading the journal failed: ${JSON.stringify(body)}`);
     all.push(...body.entries);
     from = body.next;
   }
   return all;
 }
 
-/** What was altered on the way counts as lost, and as a phantom. */
+/** Counts the outcomes. An object that was altered counts both as lost and as a phantom. */
 function fatesOf(
   messages: readonly Message[],
   { outcomes }: Sent,
@@ -125,7 +127,7 @@ function fatesOf(
   };
 }
 
-/** Only who loses its leader may answer anything but 200. */
+/** Describes any anomalies. Failed writes are allowed only in rows that kill the leader. */
 function problemOf(runs: readonly Figures[], { killsLeader }: CountedRow): string | undefined {
   const wrong = ['lost', 'doubled', 'phantoms', ...(killsLeader ? [] : ['refused', 'unknown'])];
   const found = runs.flatMap(run =>

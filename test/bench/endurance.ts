@@ -11,7 +11,7 @@ import type { EnduranceRow } from './suites.ts';
 const clients = 64;
 const perBurst = 20_000;
 
-/** One row after the other, without a pause: the servers stay the same. */
+/** Runs all rows back to back against the same cluster. */
 export async function runEndurance(
   suite: string,
   rows: readonly EnduranceRow[],

@@ -13,8 +13,8 @@ import { putKey } from '../fixtures/commands.ts';
 import { cpuOf, measured, print, told } from './measured.ts';
 
 /*
- * What a write costs: put into an entry at the client server, and applied at every server, where
- * it is read from its bytes first; the result put into bytes and read again.
+ * Measures the CPU cost of a write: encoding the entry at the gateway, decoding and applying it on
+ * a server, and encoding and decoding the result.
  */
 
 const valueBytes = 256;
@@ -31,15 +31,15 @@ const write = (number: number): Operation =>
 type Work = {
   readonly what: string;
   readonly operations: (number: number) => readonly Operation[];
-  /** Transactions in one entry. */
+  /** Transactions per log entry. */
   readonly callers: number;
-  /** Transactions of a round. */
+  /** Transactions per measurement round. */
   readonly count: number;
 };
 
-const put = { what: 'put of an object', operations: () => [append()], count: 32_000 };
+const put = { what: 'journal append', operations: () => [append()], count: 32_000 };
 const keyWrite = {
-  what: 'write of a key',
+  what: 'key write',
   operations: (number: number) => [write(number)],
   count: 16_000,
 };
@@ -60,15 +60,15 @@ export function measureEntries(): void {
   print('us of CPU per transaction', 'median (range)');
   for (const work of works) {
     const { encode, apply, decode, answer } = measured(roundsOf(work));
-    const what = `${work.what}, ${work.callers} in an entry`;
+    const what = `${work.what}, ${work.callers} per entry`;
     print(what, `encode ${told(encode)}, apply ${told(apply)}`);
-    print('', `of which decode ${told(decode)}; answer ${told(answer)}`);
+    print('', `of which decode ${told(decode)}; result codec ${told(answer)}`);
   }
 }
 
 type Costs = Readonly<Record<'encode' | 'apply' | 'decode' | 'answer', number>>;
 
-/** Each round is a piece of one log, so that whatever is kept for a while has filled up. */
+/** Returns a function that runs one round. Rounds share one state, so bounded histories fill up. */
 function roundsOf({ operations, callers, count }: Work): () => Costs {
   const state = createReplicatedState();
   const applied = (payload: Uint8Array): readonly Result[] => {

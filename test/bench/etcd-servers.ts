@@ -10,11 +10,11 @@ import { until } from '../fixtures/until.ts';
 const operationsMax = 1000;
 const storeMaxBytes = 8 * 1024 ** 3;
 
-/** `3.4.23`; undefined where there is none. */
+/** Returns the installed etcd version, such as `3.4.23`, or undefined if etcd is not installed. */
 export const etcdVersion = (): string | undefined =>
   /Version: (\S+)/.exec(spawnSync('etcd', ['--version'], { encoding: 'utf8' }).stdout ?? '')?.[1];
 
-/** Servers of Debian's etcd, synced, with the times of our default profile. */
+/** A local etcd cluster with fsync enabled and the timeouts of our default timing profile. */
 export class EtcdServers {
   readonly #folder = mkdtempSync(join(tmpdir(), 'gossip-raft-etcd-'));
   readonly #ports: readonly number[];
@@ -59,26 +59,26 @@ export class EtcdServers {
     await ended;
   }
 
-  /** Where people reach it. */
+  /** Returns the client URL of a server. */
   urlOf(place: number): string {
     return `http://127.0.0.1:${this.#ports[place]}`;
   }
 
   leader(): Promise<number> {
-    return until('a leader of etcd', async () => {
+    return until('etcd to elect a leader', async () => {
       for (const place of this.places) {
         const { leader, header } = (await etcdStatus(this.urlOf(place))) ?? {};
-        // Beside a zero, which would look like nothing.
+        // Wrapped in an object so that index 0 is not mistaken for "no result".
         if (leader !== undefined && leader === header?.member_id) return { place };
       }
       return undefined;
     }).then(({ place }) => place);
   }
 
-  /** All run, and know who leads. */
+  /** Waits until every server is running and knows the leader. */
   async areWell(): Promise<void> {
     for (const place of this.places) {
-      await until(`etcd ${place} follows`, async () => {
+      await until(`etcd server ${place} to know the leader`, async () => {
         const { leader = '0' } = (await etcdStatus(this.urlOf(place))) ?? {};
         return leader !== '0';
       });

@@ -2,7 +2,9 @@ import { EtcdServers } from './etcd-servers.ts';
 import type { HttpRequest } from './http-load.ts';
 import { type Counts, readMetrics, type Side, sumOf, value, type Work } from './side.ts';
 
-/** The leader itself is asked: a request to another one would cost more. */
+/**
+ * Starts etcd as a benchmark target. Requests go directly to the leader, which is its fastest path.
+ */
 export async function startEtcd(count = 3): Promise<Side> {
   const servers = await EtcdServers.start(count);
   const leader = await servers.leader().catch(async (error: Error) => {
@@ -36,8 +38,8 @@ async function countsOf(urls: readonly string[]): Promise<Counts> {
 }
 
 /**
- * Single requests over its gateway, as people send them, or over gRPC, as its own clients do;
- * transactions over gRPC.
+ * Builds the etcd requests for a workload. Single-key requests use etcd's HTTP gateway unless the
+ * workload asks for gRPC. Transactions always use gRPC.
  */
 function requestsFor(work: Work, url: string): readonly HttpRequest[] | undefined {
   const base64 = (text: string): string => Buffer.from(text).toString('base64');
@@ -63,16 +65,16 @@ function requestsFor(work: Work, url: string): readonly HttpRequest[] | undefine
     case 'transaction':
       return [transactionOf(url, work.writes, value)];
     case 'mixed':
-      // Its keys stand in the bodies of requests, of which the generator takes one.
+      // etcd takes the key from the request body, and h2load supports only one body.
       return undefined;
   }
 }
 
-/** Its `PutRequest`. */
+/** Encodes an etcd `PutRequest`. */
 const putOf = (key: string, text: string): Buffer =>
   Buffer.concat([field(1, Buffer.from(key)), field(2, Buffer.from(text))]);
 
-/** Its `TxnRequest` that puts so many keys. */
+/** Builds an etcd `TxnRequest` that puts `count` keys. */
 function transactionOf(url: string, count: number, text: string): HttpRequest {
   const puts = Array.from({ length: count }, (_, place) =>
     field(2, field(2, putOf(`batch-${place}`, text))),
@@ -80,7 +82,7 @@ function transactionOf(url: string, count: number, text: string): HttpRequest {
   return call(url, 'Txn', Buffer.concat(puts));
 }
 
-/** One message of gRPC. */
+/** Builds a unary gRPC request. */
 function call(url: string, method: 'Put' | 'Range' | 'Txn', message: Buffer): HttpRequest {
   const head = Buffer.alloc(5);
   head.writeUInt32BE(message.length, 1);
@@ -91,7 +93,7 @@ function call(url: string, method: 'Put' | 'Range' | 'Txn', message: Buffer): Ht
   };
 }
 
-/** A field with a length, as protobuf writes it. */
+/** Encodes a length-delimited protobuf field. */
 function field(number: number, bytes: Buffer): Buffer {
   const head = [8 * number + 2];
   let rest = bytes.length;

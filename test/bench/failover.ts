@@ -8,28 +8,30 @@ import { EtcdServers } from './etcd-servers.ts';
 import { print, told } from './measured.ts';
 
 /*
- * `npm run bench -- failover 20`, `-- failover 20 etcd`: again and again the leader is killed,
- * falls silent or hands over, while a put is tried every 20 ms. How long is none acknowledged?
+ * `npm run bench -- failover 20 [etcd]`: repeatedly kills the leader, suspends it or transfers
+ * leadership while a put is sent every 20 ms. Reports the longest gap between acknowledgements.
  */
 
-/** To everybody else a stopped process is one that is cut off: it neither answers nor refuses. */
+/** SIGSTOP acts like a network partition: the process neither responds nor refuses connections. */
 const faults = ['kill -9', 'SIGSTOP', 'hand-over'] as const;
 type Fault = (typeof faults)[number];
 
-/** A cluster that loses its leader. */
+/** A cluster whose leader the benchmark removes. */
 type Victim = {
   readonly name: string;
-  /** True when it was acknowledged. */
+  /** Sends one put and resolves to true if it is acknowledged. */
   put(): Promise<boolean>;
   depose(fault: Fault): Promise<void>;
-  /** The old leader runs again, and all are as before. */
+  /** Restores the old leader and waits until the cluster is healthy. */
   heal(fault: Fault): Promise<void>;
   stop(): Promise<void>;
 };
 
 const tryEveryMs = 20;
 const tryTimeoutMs = 10_000;
-/** What was acknowledged shortly before the fault may arrive after it. */
+/**
+ * Settling time around a fault. An acknowledgement sent just before the fault may arrive after it.
+ */
 const calmMs = 500;
 
 async function startOurs(timing: 'default' | 'fast'): Promise<Victim> {
@@ -60,7 +62,7 @@ async function startEtcd(): Promise<Victim> {
   return {
     name: 'etcd',
     put: () => {
-      // In etcd's favour, its clients know at once whom not to ask.
+      // This favours etcd: its clients avoid the failed server immediately.
       const living = [0, 1, 2].filter(place => place !== deposed);
       turn += 1;
       const url = servers.urlOf(living[turn % living.length] ?? 0);
@@ -87,7 +89,7 @@ async function startEtcd(): Promise<Victim> {
 }
 
 async function handOver(url: string, body: object): Promise<void> {
-  await until('a hand-over', () => isDone(url, body));
+  await until('the leadership transfer', () => isDone(url, body));
 }
 
 async function isDone(url: string, body: object): Promise<boolean> {
@@ -97,7 +99,7 @@ async function isDone(url: string, body: object): Promise<boolean> {
     body: JSON.stringify(body),
     signal: AbortSignal.timeout(tryTimeoutMs),
   }).catch(() => undefined);
-  // Whatever it says, it must be read: else its connection is lost to the others.
+  // Consume the body so that the connection can be reused.
   await answer?.text().catch(() => undefined);
   return answer?.ok === true;
 }
@@ -114,8 +116,8 @@ async function gapAround(victim: Victim, fault: Fault): Promise<number> {
     tries.add(one);
   }, tryEveryMs);
   try {
-    await until('a first put', () => ackedAtMs.length > 0);
-    // Somewhere between two heartbeats.
+    await until('the first acknowledged put', () => ackedAtMs.length > 0);
+    // Inject the fault at a random point in the heartbeat interval.
     await wait(calmMs + Math.random() * calmMs);
     const firstTold = ackedAtMs.length - 1;
     await victim.depose(fault);
@@ -145,7 +147,7 @@ async function measure(victims: readonly Victim[], fault: Fault, count: number):
   }
 }
 
-/** @param peer `etcd`: beside it, in turns; `fast`: our profile of that name instead. */
+/** @param peer `etcd` alternates with an etcd cluster; `fast` uses the fast timing profile. */
 export async function benchFailover(countText = '20', peer?: string): Promise<void> {
   const victims: Victim[] = [];
   try {

@@ -1,71 +1,71 @@
 import { percentile } from '../../src/cli/tools/evaluation/verdict.ts';
 
-/** What a report may say of a row, in the units that its tables and plots show. */
+/** The metrics that a report can show, with their column titles and decimal places. */
 export const figures = {
-  rate: { title: 'per second', digits: 0 },
+  rate: { title: 'requests/s', digits: 0 },
   p50: { title: 'median, ms', digits: 2 },
   p90: { title: '90 %, ms', digits: 2 },
   p99: { title: '99 %, ms', digits: 2 },
   p999: { title: '99.9 %, ms', digits: 2 },
-  max: { title: 'longest, ms', digits: 1 },
+  max: { title: 'max, ms', digits: 1 },
   leaderCpu: { title: 'leader, µs', digits: 0 },
-  followerCpu: { title: 'each follower, µs', digits: 0 },
-  clientServerCpu: { title: 'client server, µs', digits: 0 },
-  cpu: { title: 'CPU of all, µs', digits: 0 },
-  memory: { title: 'largest server, MiB', digits: 0 },
-  clientServerMemory: { title: 'client server, MiB', digits: 0 },
-  syncs: { title: 'syncs of a log', digits: 3 },
-  entriesPerSync: { title: 'entries a sync', digits: 1 },
-  commandsPerMessage: { title: 'writes a message to the leader', digits: 1 },
-  messages: { title: 'messages between servers', digits: 2 },
-  leaderBytes: { title: 'sent by the leader to others, KiB', digits: 2 },
-  ceiling: { title: 'generator alone, per second', digits: 0 },
-  floor: { title: 'generator alone, median, ms', digits: 2 },
+  followerCpu: { title: 'CPU per follower, µs', digits: 0 },
+  clientServerCpu: { title: 'gateway CPU, µs', digits: 0 },
+  cpu: { title: 'total CPU, µs', digits: 0 },
+  memory: { title: 'max server memory, MiB', digits: 0 },
+  clientServerMemory: { title: 'gateway memory, MiB', digits: 0 },
+  syncs: { title: 'log fsyncs per server', digits: 3 },
+  entriesPerSync: { title: 'entries per fsync', digits: 1 },
+  commandsPerMessage: { title: 'writes per message to the leader', digits: 1 },
+  messages: { title: 'peer messages', digits: 2 },
+  leaderBytes: { title: 'leader to peers, KiB', digits: 2 },
+  ceiling: { title: 'generator limit, requests/s', digits: 0 },
+  floor: { title: 'generator median, ms', digits: 2 },
   acknowledged: { title: 'acknowledged', digits: 0 },
   refused: { title: 'refused', digits: 0 },
-  unknown: { title: 'outcome not known', digits: 0 },
+  unknown: { title: 'unknown outcome', digits: 0 },
   lost: { title: 'lost', digits: 0 },
   doubled: { title: 'doubled', digits: 0 },
   phantoms: { title: 'phantoms', digits: 0 },
-  restart: { title: 'kill -9 of all to the first answer, s', digits: 2 },
-  restartCpu: { title: 'CPU of a server for it, s', digits: 2 },
+  restart: { title: 'restart to first read, s', digits: 2 },
+  restartCpu: { title: 'restart CPU per server, s', digits: 2 },
   elections: { title: 'elections', digits: 0 },
-  pause: { title: 'longest pause of a server, ms', digits: 0 },
-  usualPause: { title: '99 % of its pauses are below, ms', digits: 1 },
-  firstRate: { title: 'the first 10,000 puts, per second', digits: 0 },
-  firstShare: { title: 'share of the warm rate', digits: 2 },
-  idleCpu: { title: 'a server at rest, % of a core', digits: 1 },
-  eventRate: { title: 'events per second', digits: 0 },
-  catchUp: { title: 'a wiped server has caught up, s', digits: 2 },
+  pause: { title: 'max event-loop stall, ms', digits: 0 },
+  usualPause: { title: 'p99 event-loop stall, ms', digits: 1 },
+  firstRate: { title: 'first 10,000 puts, requests/s', digits: 0 },
+  firstShare: { title: 'fraction of warm rate', digits: 2 },
+  idleCpu: { title: 'idle CPU per server, % of a core', digits: 1 },
+  eventRate: { title: 'events/s', digits: 0 },
+  catchUp: { title: 'catch-up of a wiped server, s', digits: 2 },
 } as const satisfies Readonly<Record<string, { readonly title: string; readonly digits: number }>>;
 
 export type FigureName = keyof typeof figures;
 export type Figures = Readonly<Partial<Record<FigureName, number>>>;
 
-/** What has come of a row at one of the sides, run by run. */
+/** The metrics of one row on one target, for each run. */
 export type Result = {
   readonly suite: string;
   readonly row: string;
   readonly side: string;
-  /** What has sent the load. */
+  /** The command that generated the load. */
   readonly command: string;
   readonly runs: readonly Figures[];
-  /** Why there is no more of it. */
+  /** Set if the row failed or found an anomaly. */
   readonly problem?: string;
 };
 
-/** A figure in all runs that have it. */
+/** Returns a metric's value from each run that measured it. */
 export const valuesOf = ({ runs }: Pick<Result, 'runs'>, name: FigureName): readonly number[] =>
   runs.flatMap(run => {
     const value = run[name];
     return value === undefined || !Number.isFinite(value) ? [] : [value];
   });
 
-/** Of few, there is no such part. */
+/** Returns a percentile in milliseconds, or NaN if there are too few samples for it. */
 const partOf = (sorted: Float64Array, percent: number): number =>
   sorted.length * (1 - percent / 100) >= 1 ? percentile(sorted, percent) / 1000 : Number.NaN;
 
-/** Of microseconds in ascending order. */
+/** Converts latencies in microseconds, sorted ascending, to percentiles in milliseconds. */
 export const latenciesOf = (sorted: Float64Array): Figures => ({
   p50: partOf(sorted, 50),
   p90: partOf(sorted, 90),

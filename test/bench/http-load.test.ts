@@ -1,8 +1,8 @@
 import test from 'ava';
 import { sinceDue } from './http-load.ts';
 
-test('at a fixed rate, latencies count from when a request was due', t => {
-  // Two clients with a turn every 10 ms; nobody is answered between 11 and 40 ms.
+test('fixed-rate latency is measured from the scheduled send time', t => {
+  // Two clients each send every 10 ms. The server stalls from 11 ms to 40 ms.
   const sent = [
     { beganAt: 0, took: 1000 },
     { beganAt: 5000, took: 1000 },

@@ -4,43 +4,45 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { promisify } from 'node:util';
 
-/** The same request over and over, by connections that stay. */
+/** A request that is sent repeatedly over keep-alive connections. */
 export type HttpRequest = {
   readonly method: 'GET' | 'POST' | 'PUT';
   readonly url: string;
   readonly headers: Readonly<Record<string, string>>;
   readonly body?: Uint8Array;
-  /** Over HTTP/2, without encryption. */
+  /** Use cleartext HTTP/2 instead of HTTP/1.1. */
   readonly isHttp2?: boolean;
-  /** What each client asks for in turn, instead of the path of the URL. */
+  /** Paths that each client cycles through, instead of the path in `url`. */
   readonly paths?: readonly string[];
-  /** Of the clients and requests of a load that mixes several; the shares make 1 together. */
+  /** This request's fraction of the clients and requests in a mixed load. Shares add up to 1. */
   readonly share?: number;
 };
 
 export type HttpLoad = {
   readonly clients: number;
   readonly count: number;
-  /** Of all clients together, whatever comes of what was sent before. Without it each one waits. */
+  /** Total request rate (open loop). If unset, each client sends as soon as it has a response. */
   readonly perSecond?: number;
 };
 
 export type LoadFigures = {
   readonly seconds: number;
-  /** Of each request, in ascending order: from when it was due, if there is a rate. */
+  /**
+   * Request latencies in ascending order. At a fixed rate, they start at the scheduled send time.
+   */
   readonly microseconds: Float64Array;
-  /** What was run. */
+  /** The command that generated the load. */
   readonly command: string;
 };
 
-/** When it was sent, and how long it took, in microseconds. */
+/** The send time and latency of one request, in microseconds. */
 export type Answered = { readonly beganAt: number; readonly took: number };
 
 const run = promisify(execFile);
 
 /**
- * Sends so many requests with `h2load`: a generator in Node.js would take more of the machine than
- * what it measures. Throws unless all were answered with success.
+ * Sends the load with `h2load`, because a Node.js generator would use more CPU than the system
+ * under test. Throws if any request fails.
  */
 export async function sendAll(
   requests: readonly HttpRequest[],
@@ -62,10 +64,12 @@ export async function sendAll(
 }
 
 /**
- * How long each took from when it was due. A client that waits for an answer sends its next
- * request late, and would hide that its user waits, too. Each has its turn at even intervals from
- * its first request on; the log does not say who sent what, so the first one that was sent stands
- * for the first one that was due, and so on: what they have waited together is the same.
+ * Corrects for coordinated omission by measuring each latency from the scheduled send time. A
+ * client that is waiting for a response sends its next request late, which would hide the delay.
+ *
+ * Each client is scheduled at even intervals from its first request. The h2load log does not
+ * identify clients, so the n-th request sent is matched with the n-th scheduled time. This
+ * preserves the total wait.
  */
 export function sinceDue(
   all: readonly Answered[],
@@ -117,7 +121,9 @@ async function send(
 
 const stepsMaxMs = 8;
 
-/** Connections open so many at a time that the turns of the clients are spread over their interval. */
+/**
+ * Returns h2load flags that stagger the connections, so that requests are spread evenly over time.
+ */
 function paceOf(perSecond: number, clients: number): string[] {
   const steps = Array.from({ length: stepsMaxMs }, (_, place) => place + 1)
     .map(ms => ({ ms, count: Math.ceil((perSecond * ms) / 1000) }))
@@ -126,7 +132,7 @@ function paceOf(perSecond: number, clients: number): string[] {
   return [`--rps=${perSecond / clients}`, `-r${count}`, `--rate-period=${ms}ms`];
 }
 
-/** A line for each request: when it began, the status, how long it took. */
+/** Parses the h2load log, which has one line per request: start time, status and latency. */
 const answeredIn = (log: string): Answered[] =>
   log
     .trimEnd()

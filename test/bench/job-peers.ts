@@ -9,28 +9,32 @@ import { freePorts } from '../fixtures/free-ports.ts';
 import type { Owner } from '../fixtures/owner.ts';
 import { TestCluster } from '../fixtures/test-cluster.ts';
 
-/** A queue of jobs that can be measured: ours, and those beside which people look at it. */
+/** A job queue under test: Gossip-Raft, BullMQ or NATS. */
 export type Peer = {
   readonly name: string;
-  /** So many jobs in one request; resolves when they are durable. */
+  /** Adds `count` jobs in one request and resolves when they are durable. */
   add(count: number): Promise<void>;
-  /** Works with so many jobs at a time; `begun` is told of each. Returns what ends it. */
+  /**
+   * Starts a worker that calls `onStart` for each job. Returns a function that stops the worker.
+   */
   work(slots: number, begun: () => void): () => Promise<void>;
-  /** CPU of all its servers, in microseconds. */
+  /** Total CPU time of the queue's servers, in microseconds. */
   cpuUs(): number;
 };
 
 export const payload = 'x'.repeat(254);
 const ticksPerSecond = 100;
 
-/** User and system time of processes, as Linux counts it. */
+/**
+ * Returns the total user and system CPU time of the processes in microseconds, read from `/proc`.
+ */
 export const cpuOfProcesses = (children: readonly Pick<ChildProcess, 'pid'>[]): number =>
   children.reduce((sum, { pid }) => {
     const fields = readFileSync(`/proc/${pid}/stat`, 'utf8').split(') ')[1]?.split(' ') ?? [];
     return sum + ((Number(fields[11]) + Number(fields[12])) / ticksPerSecond) * 1e6;
   }, 0);
 
-/** Three servers; every answer is on the disks of two. */
+/** Starts three servers. Every acknowledged job is on the disks of at least two. */
 export async function startOurs(owner: Owner): Promise<Peer> {
   const cluster = await TestCluster.start(owner, { timing: 'default' });
   const client = connect({ config: join(cluster.folder, 'client.json') });
@@ -53,7 +57,7 @@ export async function startOurs(owner: Owner): Promise<Peer> {
   };
 }
 
-/** For a peer's library and data; it is removed in the end. */
+/** Creates a temporary directory that is removed on teardown. */
 export function folderOf(owner: Owner): string {
   const folder = mkdtempSync(join(tmpdir(), 'gossip-raft-peer-'));
   owner.teardown(() => rmSync(folder, { recursive: true }));
@@ -68,7 +72,7 @@ export function killWith(owner: Owner, server: ChildProcess): void {
   });
 }
 
-/** The library of a peer: no dependency of ours, it is fetched for the comparison alone. */
+/** Installs and loads another queue's client library, which is not a dependency of this package. */
 export function fetched<Library>(name: string, version: number, folder: string): Library {
   const install = ['install', '--prefix', folder, '--no-audit', '--no-fund', `${name}@${version}`];
   execFileSync('npm', install, { stdio: 'ignore' });
@@ -93,7 +97,10 @@ type BullMq = {
   };
 };
 
-/** BullMQ on one Redis that syncs every write; undefined where there is no `redis-server`. */
+/**
+ * Starts BullMQ on one Redis with `appendfsync always`. Returns undefined if Redis is not
+ * installed.
+ */
 export async function startBullMq(owner: Owner): Promise<Peer | undefined> {
   if (spawnSync('redis-server', ['--version']).status !== 0) return undefined;
   const folder = folderOf(owner);

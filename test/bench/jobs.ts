@@ -5,19 +5,19 @@ import { median } from './measured.ts';
 import { startNats } from './nats-peer.ts';
 
 /*
- * `npm run bench -- jobs`: a queue of jobs under load, beside its peers. They take turns, so that
- * what else the machine does meets all of them.
+ * `npm run bench -- jobs`: compares job throughput and latency with BullMQ and NATS. Runs alternate
+ * between the systems, so background noise affects all of them.
  */
 
 const seconds = 4;
-/** A worker of ours begins with a thread for its heartbeats. */
+/** Time allowed for a worker to start its lease renewal thread. */
 const workerStartMs = 3000;
 const rounds = 3;
 
 type Measured = { readonly perSecond: number; readonly cpuUs: number };
 type Work = { readonly what: string; run(peer: Peer): Promise<Measured> };
 
-/** Counts what happens within some seconds, and what CPU each has cost, servers and this process. */
+/** Measures a counter's rate and the CPU time per increment, for the servers and this process. */
 async function counted(peer: Peer, happened: () => number): Promise<Measured> {
   const [before, ownBefore, countBefore] = [peer.cpuUs(), process.cpuUsage(), happened()];
   const startedAt = performance.now();
@@ -28,7 +28,7 @@ async function counted(peer: Peer, happened: () => number): Promise<Measured> {
   return { perSecond, cpuUs: (peer.cpuUs() - before + user + system) / Math.max(1, count) };
 }
 
-/** Adds jobs from so many clients until it is told to stop; returns how many there are. */
+/** Adds jobs from concurrent clients until `stop()`. `count()` returns the number added so far. */
 function adding(peer: Peer, clients: number, perRequest: number) {
   let count = 0;
   let isOver = false;
@@ -47,7 +47,7 @@ function adding(peer: Peer, clients: number, perRequest: number) {
 }
 
 const addWork = (clients: number, perRequest: number): Work => ({
-  what: `add ${perRequest} at a time, ${clients} clients`,
+  what: `add in batches of ${perRequest}, ${clients} clients`,
   run: async peer => {
     const load = adding(peer, clients, perRequest);
     await wait(500);
@@ -58,7 +58,7 @@ const addWork = (clients: number, perRequest: number): Work => ({
 });
 
 const processWork = (slots: number): Work => ({
-  what: `process what is there, ${slots} at a time`,
+  what: `process a backlog, concurrency ${slots}`,
   run: async peer => {
     for (let added = 0; added < 20_000; added += 1000) await peer.add(1000);
     let done = 0;
@@ -73,7 +73,7 @@ const processWork = (slots: number): Work => ({
 });
 
 const bothWork: Work = {
-  what: 'add and process at once, 32 clients, 50 at a time',
+  what: 'add and process together, 32 clients, concurrency 50',
   run: async peer => {
     let done = 0;
     const close = peer.work(50, () => {
@@ -90,11 +90,11 @@ const bothWork: Work = {
 
 const works = [addWork(64, 1), addWork(8, 100), processWork(1), processWork(50), bothWork];
 
-/** Milliseconds from adding a job to its worker's beginning, while nothing else happens. */
+/** Returns the median time from adding a job to its start on an idle queue, in milliseconds. */
 async function startLatencyMs(peer: Peer): Promise<number> {
   let begun = (): void => undefined;
   const close = peer.work(1, () => begun());
-  // What others have left is done first.
+  // Let the worker drain any leftover jobs first.
   await wait(3000);
   const all: number[] = [];
   for (let time = 0; time < 200; time += 1) {
@@ -124,7 +124,7 @@ export async function benchJobs(): Promise<void> {
     peers.push(await startOurs(owner));
     for (const [name, start] of others) {
       const peer = await start(owner);
-      if (peer === undefined) print(`without ${name}, which is not here`);
+      if (peer === undefined) print(`skipping ${name}: not installed`);
       else peers.push(peer);
     }
     print(`| jobs of 256 B, median of ${rounds} | ${peers.map(({ name }) => name).join(' | ')} |`);
@@ -132,7 +132,7 @@ export async function benchJobs(): Promise<void> {
     const latencies: number[] = [];
     for (const peer of peers) latencies.push(await startLatencyMs(peer));
     const told = latencies.map(ms => `${ms.toFixed(2)} ms`);
-    print(`| from adding a job to its beginning, idle | ${told.join(' | ')} |`);
+    print(`| latency from add to start, idle queue | ${told.join(' | ')} |`);
     for (const work of works) {
       const results = peers.map((): Measured[] => []);
       for (let round = 0; round < rounds; round += 1) {

@@ -6,17 +6,19 @@ import { leases } from '../../src/machines/leases/machine.ts';
 import { blindView, Stage } from '../machines/stage.ts';
 import { cpuOf, few, measured, print, told } from './measured.ts';
 
-/* What keys and leases cost without a log around them: writes, the past, and the end of a lease. */
+/* Measures the CPU cost of key writes, historical reads and lease revocation, without the log. */
 
 const { operations, queries } = keys;
 const revisions = 10_000;
 const hangingKeys = 100_000;
 const hot = utf8BytesOf('hot');
 
-/** In an order that is none, so that neighbours in time are none in the tree. */
+/**
+ * Returns keys in scattered order, so that consecutive writes touch different parts of the tree.
+ */
 const nameOf = (number: number, count: number): ByteString =>
   utf8BytesOf(`key-${String((number * 7919) % count).padStart(9, '0')}`);
-/** A new string each time, as it comes out of a log entry. */
+/** Allocates a new string each time, as decoding a log entry does. */
 const valueFor = (number: number): ByteString => utf8BytesOf(String(number).padEnd(256, 'v'));
 
 const put = (draft: Draft, key: ByteString, number: number, lease?: number): object =>
@@ -31,7 +33,7 @@ const put = (draft: Draft, key: ByteString, number: number, lease?: number): obj
 const remove = (draft: Draft, key: ByteString): object =>
   operations.delete.apply(draft, { start: key, end: endOfKey(key), wantsPrevious: false });
 
-/** Microseconds for each of so many. */
+/** Calls `run` `count` times and returns the mean CPU time in microseconds. */
 function each(count: number, run: (number: number) => void): number {
   const sum = cpuOf(() => {
     for (let number = 0; number < count; number += 1) run(number);
@@ -41,13 +43,13 @@ function each(count: number, run: (number: number) => void): number {
 
 export function measureKeys(count: number): void {
   const writes = measured(() => roundOfWrites(count), few);
-  print(`${count} keys of 256 bytes, us of CPU each`, `put of a new one ${told(writes.made)}`);
-  print('', `over one ${told(writes.written)}, delete ${told(writes.deleted)}`);
+  print(`${count} keys of 256 bytes, us of CPU each`, `create ${told(writes.made)}`);
+  print('', `overwrite ${told(writes.written)}, delete ${told(writes.deleted)}`);
   const past = stageWithPast();
   const { oldest } = measured(() => ({ oldest: each(1000, () => readOldest(past)) }));
-  print(`the oldest of ${revisions} revisions, us of CPU`, told(oldest));
+  print(`read the oldest of ${revisions} revisions, us of CPU`, told(oldest));
   const { end } = measured(() => ({ end: endOfLease() / 1000 }), few);
-  print(`the end of a lease with ${hangingKeys} keys, ms of CPU`, told(end, 0));
+  print(`revoke a lease with ${hangingKeys} keys, ms of CPU`, told(end, 0));
 }
 
 function roundOfWrites(count: number): Readonly<Record<'made' | 'written' | 'deleted', number>> {

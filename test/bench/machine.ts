@@ -9,28 +9,28 @@ import { told } from './measured.ts';
 const syncCount = 300;
 const blockBytes = 4096;
 
-/** What figures depend on, for whoever compares them with their own. */
+/** Describes the hardware and software versions, so that readers can compare results. */
 export function describeMachine(): readonly (readonly [what: string, text: string])[] {
   const [{ model = 'unknown' } = {}, ...others] = cpus();
   return [
     ['Program', `gossip-raft ${version}, commit ${commit()}, Node.js ${process.version}`],
     ['Beside it', `etcd ${etcdVersion() ?? 'is not installed'}`],
     ['Date', new Date().toISOString().slice(0, 16).replace('T', ' ')],
-    ['CPU', `${model}, ${others.length + 1} cores, shared by servers, clients and generator`],
+    ['CPU', `${model}, ${others.length + 1} cores, shared by servers, clients and load generator`],
     ['Memory', `${(totalmem() / 1024 ** 3).toFixed(1)} GiB`],
     ['Kernel', release()],
-    ['Disk', `a write of 4 KiB is synced in ${told(syncTimesMs())} ms, median and range`],
+    ['Disk', `4 KiB write and fsync: ${told(syncTimesMs())} ms, median and range`],
   ];
 }
 
 function commit(): string {
   const git = (...words: string[]): string =>
     spawnSync('git', words, { cwd: packageRoot, encoding: 'utf8' }).stdout?.trim() ?? '';
-  const changed = git('status', '--porcelain', '--', 'src') === '' ? '' : ', with changes';
+  const changed = git('status', '--porcelain', '--', 'src') === '' ? '' : ', with uncommitted changes';
   return `${git('rev-parse', '--short', 'HEAD') || 'unknown'}${changed}`;
 }
 
-/** As the log does it: into room that is there already. */
+/** Times writes with fsync into preallocated space, which is how the log writes. */
 function syncTimesMs(): readonly number[] {
   const folder = mkdtempSync(join(tmpdir(), 'gossip-raft-disk-'));
   const file = openSync(join(folder, 'file'), 'w');

@@ -9,8 +9,8 @@ import { pausesIn, startTelling } from './pauses.ts';
 import { memoryOf } from './processes.ts';
 
 /*
- * `npm run bench -- many-jobs 1000000`: what a server needs for very many jobs that wait, and for
- * very many workers that do.
+ * `npm run bench -- many-jobs 1000000`: measures the server resources used by a large backlog of
+ * jobs and by many idle workers.
  */
 
 const perRequest = 10_000;
@@ -33,7 +33,7 @@ export async function benchManyJobs(countText = '1000000'): Promise<void> {
     await add(cluster, Number(countText));
     print(`resident memory: ${each(cluster, memoryOf)} MiB`);
     await tellRestart(cluster);
-    print(`resident memory after that: ${each(cluster, memoryOf)} MiB`);
+    print(`resident memory after restart: ${each(cluster, memoryOf)} MiB`);
     await tellSnapshot(cluster);
   } finally {
     await owner.end();
@@ -43,7 +43,7 @@ export async function benchManyJobs(countText = '1000000'): Promise<void> {
 const each = (cluster: TestCluster, figure: (cluster: TestCluster, id: string) => number): string =>
   cluster.ids.map(id => figure(cluster, id).toFixed(0)).join(', ');
 
-/** Adds jobs that wait. */
+/** Adds a backlog of `count` jobs. */
 async function add(cluster: TestCluster, count: number): Promise<void> {
   const jobs = Array.from({ length: perRequest }, () => ({ type: 'work', payload }));
   const body = JSON.stringify(jobs);
@@ -59,12 +59,12 @@ async function add(cluster: TestCluster, count: number): Promise<void> {
   print(`${count} jobs added in ${seconds.toFixed(0)} s, ${perRequest} at a time`);
 }
 
-/** How long servers stand still while they write all of it, and nobody asks them for anything. */
+/** Reports the longest event-loop stall of an otherwise idle server that writes a snapshot. */
 async function tellSnapshot(cluster: TestCluster): Promise<void> {
   const isWriting = (id: string): boolean =>
     existsSync(join(cluster.folder, 'data', id, 'snapshot.new'));
   const [first = ''] = cluster.ids;
-  // A snapshot is due after as much log as the last one was large.
+  // The next snapshot starts once the log has grown by the size of the previous snapshot.
   const large = [{ text: 'x'.repeat(4_000_000) }];
   let isBegun = false;
   const putting = (async () => {
@@ -73,29 +73,29 @@ async function tellSnapshot(cluster: TestCluster): Promise<void> {
   while (!isWriting(first)) await wait(1);
   isBegun = true;
   await putting;
-  // What the last put has cost belongs to the time before.
+  // Exclude stalls caused by the last put.
   await wait(500);
   const before = cluster.output(first).length;
-  await until('the snapshot is written', () => !isWriting(first), patienceMs);
+  await until('the snapshot to be written', () => !isWriting(first), patienceMs);
   const { pause } = pausesIn([cluster.output(first).slice(before)]);
-  print(`longest pause of a server that writes a snapshot: ${pause} ms`);
+  print(`longest event-loop stall while writing a snapshot: ${pause} ms`);
 }
 
-/** From the start of all servers to the first answer that rests on all that was there. */
+/** Reports the time from restarting all servers to the first successful read. */
 async function tellRestart(cluster: TestCluster): Promise<void> {
   await cluster.kill(...cluster.ids);
   const startedAt = performance.now();
   startTelling(cluster);
   await until(
-    'an answer after the restart',
+    'a response after the restart',
     async () => (await cluster.get('/v1/queues')).status === 200,
     patienceMs,
   );
   const seconds = (performance.now() - startedAt) / 1000;
-  print(`kill -9 of all servers to the first answer after their start: ${seconds.toFixed(1)} s`);
+  print(`restart after kill -9 of all servers, to the first response: ${seconds.toFixed(1)} s`);
 }
 
-/** What workers cost that wait for jobs which nobody adds. */
+/** Reports the CPU used while workers long-poll an empty queue. */
 async function tellIdleWorkers(cluster: TestCluster): Promise<void> {
   let isOver = false;
   const claim = async (worker: number): Promise<void> => {
@@ -112,7 +112,7 @@ async function tellIdleWorkers(cluster: TestCluster): Promise<void> {
     const share = (of(id) - (before[place] ?? 0)) / 1e6 / restSeconds;
     return `${id} ${(100 * share).toFixed(1)} %`;
   });
-  print(`${workerCount} workers that wait: ${shares.join(', ')} of a core`);
+  print(`${workerCount} idle workers: ${shares.join(', ')} of a core`);
   isOver = true;
   const one = { queue: 'idle', type: 'end' };
   await cluster.send('POST', '/v1/jobs', JSON.stringify(Array(workerCount).fill(one)));

@@ -1,14 +1,14 @@
 /*
- * CPU of this process, for other programs may run beside it: what a clock on the wall shows of a
- * busy machine says nothing. Warm by count, and the median of many rounds; figures of one run can
- * be compared with each other, and with those of a run that takes turns with it.
+ * Microbenchmark helpers. They measure this process's CPU time, because wall-clock time is
+ * unreliable on a busy machine, and report the median of several rounds after a warm-up. Compare
+ * results only within one run or between interleaved runs.
  */
 
-/** A round that takes seconds needs no more to be warm. */
+/** Round counts for benchmarks whose rounds take seconds and need little warm-up. */
 export const few = { warmUp: 1, rounds: 3 };
 const usual = { warmUp: 3, rounds: 9 };
 
-/** Microseconds of CPU that something takes. */
+/** Returns the CPU time that `run` uses, in microseconds. */
 export function cpuOf(run: () => void): number {
   const before = process.cpuUsage();
   run();
@@ -16,7 +16,7 @@ export function cpuOf(run: () => void): number {
   return user + system;
 }
 
-/** Rounds of one work, by parts: each round tells what each part has cost. */
+/** Runs `round` repeatedly after a warm-up, and collects the cost it returns for each part. */
 export function measured<Part extends string>(
   round: () => Readonly<Record<Part, number>>,
   { warmUp, rounds } = usual,
@@ -24,7 +24,7 @@ export function measured<Part extends string>(
   for (let warm = 0; warm < warmUp; warm += 1) round();
   const all = {} as Record<Part, number[]>;
   for (let turn = 0; turn < rounds; turn += 1) {
-    // What one round leaves behind, the next one shall not pay for.
+    // Do not charge this round for the previous round's garbage.
     global.gc?.();
     for (const [part, cost] of Object.entries(round()) as [Part, number][]) {
       all[part] ??= [];
@@ -37,7 +37,7 @@ export function measured<Part extends string>(
 export const median = (values: readonly number[]): number =>
   values.toSorted((a, b) => a - b)[values.length >> 1] ?? Number.NaN;
 
-/** `4.2 (3.9 to 5.0)`: the median, and the range. */
+/** Formats the median and the range, for example `4.2 (3.9 to 5.0)`. */
 export function told(values: readonly number[], digits = 2): string {
   const sorted = values.toSorted((a, b) => a - b);
   const shown = (value: number | undefined): string => (value ?? Number.NaN).toFixed(digits);

@@ -6,8 +6,8 @@ import { Visitors } from '../fixtures/visitors.ts';
 import { print, told } from './measured.ts';
 
 /*
- * `npm run bench -- moves 20`: a service moves from server to server, while people connect to its
- * published port all the time.
+ * `npm run bench -- moves 20`: moves a service between servers while clients keep connecting to its
+ * published port.
  */
 
 export async function benchMoves(countText = '20'): Promise<void> {
@@ -18,7 +18,7 @@ export async function benchMoves(countText = '20'): Promise<void> {
     await fleet.deploy('shop', unitOf('web', { port }));
     let [one] = await fleet.areWell(1);
     const visitors = new Visitors(port);
-    await until('the port is served', () => visitors.last !== '');
+    await until('a response on the published port', () => visitors.last !== '');
     const beganAtMs = performance.now();
     const tookMs: number[] = [];
     for (let move = 0; one !== undefined && move < Number(countText); move += 1) {
@@ -29,10 +29,10 @@ export async function benchMoves(countText = '20'): Promise<void> {
     await visitors.leave();
     const seconds = (performance.now() - beganAtMs) / 1000;
     const count = visitors.tookMs.length + visitors.failures.length;
-    print('moves', `${tookMs.length}, each ${told(tookMs, 0)} ms until the old one is gone`);
-    print('connections', `${count}, ${(count / seconds).toFixed(0)} a second`);
+    print('moves', `${tookMs.length}, each ${told(tookMs, 0)} ms until the old instance is removed`);
+    print('connections', `${count}, ${(count / seconds).toFixed(0)} per second`);
     print('failed', `${visitors.failures.length} ${[...new Set(visitors.failures)].join('; ')}`);
-    print('from connecting to the answer', `${told(visitors.tookMs, 1)} ms`);
+    print('latency from connect to response', `${told(visitors.tookMs, 1)} ms`);
   } finally {
     await owner.end();
   }

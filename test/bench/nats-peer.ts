@@ -6,9 +6,9 @@ import type { Owner } from '../fixtures/owner.ts';
 import { until } from '../fixtures/until.ts';
 import { cpuOfProcesses, fetched, folderOf, killWith, type Peer, payload } from './job-peers.ts';
 
-/* A queue of work in NATS JetStream: three servers, each of which has everything on its disk. */
+/* A NATS JetStream work queue with three replicas and file storage. */
 
-/** The part of its library that is used here. */
+/** The part of the NATS client API that the benchmark uses. */
 type Nats = { connect(options: object): Promise<Connection> };
 type Connection = {
   jetstreamManager(options: object): Promise<{
@@ -29,13 +29,13 @@ const serverCount = 3;
 const [stream, workers] = ['bench', 'workers'];
 const data = Buffer.from(payload);
 
-/** Undefined where there is no `nats-server`. */
+/** Starts a NATS cluster. Returns undefined if `nats-server` is not installed. */
 export async function startNats(owner: Owner): Promise<Peer | undefined> {
   const version = /v(\d+)\.(\d+)[\d.]*/.exec(
     spawnSync('nats-server', ['--version']).stdout?.toString() ?? '',
   );
   if (version === null) return undefined;
-  // Before 2.10 it cannot sync every write, and promises less than we do.
+  // NATS before 2.10 cannot fsync every write, so its durability is weaker than ours.
   const syncsAlways = Number(version[1]) > 2 || Number(version[2]) >= 10;
   const folder = folderOf(owner);
   const { connect } = fetched<Nats>('nats', 2, folder);
@@ -47,7 +47,7 @@ export async function startNats(owner: Owner): Promise<Peer | undefined> {
   const manager = await connection.jetstreamManager({ checkAPI: false });
   const settings = { name: stream, subjects: [stream], retention: 'workqueue' };
   const isMade = (making: Promise<unknown>) => making.then(() => true).catch(() => false);
-  await until('a leader of NATS', () =>
+  await until('NATS to elect a leader', () =>
     isMade(manager.streams.add({ ...settings, num_replicas: serverCount })),
   );
   const jetstream = connection.jetstream();

@@ -22,7 +22,7 @@ const jsonHeaders = { ...headers, 'content-type': 'application/json' };
 const keyCount = 1000;
 const drawCount = 10_000;
 
-/** This program, or what was built in another folder. */
+/** Starts a Gossip-Raft cluster from this build, or from the build in another directory. */
 export async function startBuild(
   name: string,
   { folder = '.', servers = 3 }: { readonly folder?: string; readonly servers?: number } = {},
@@ -41,7 +41,7 @@ export async function startBuild(
 }
 
 async function startCluster(owner: Owner, folder: string, servers: number): Promise<TestCluster> {
-  // It was not always in one piece.
+  // Older builds have no bundled `dist/main.js`.
   const programs = ['dist/main.js', 'dist/src/cli/main.js'].map(one => resolve(folder, one));
   const program = programs.find(path => existsSync(path));
   const cluster = await TestCluster.create(owner, { timing: 'default', count: servers });
@@ -65,7 +65,7 @@ function sideOf(name: string, cluster: TestCluster, keys: TextKeys, stop: Side['
       const pidOf = (id: string): number => cluster.process(id).pid ?? 0;
       return [
         ...cluster.ids.map(id => ({ role: roleOf(id), pid: pidOf(id) }) as const),
-        { role: 'client server', pid: pidOf('client') },
+        { role: 'gateway', pid: pidOf('client') },
       ];
     },
     requests: work => (isForClient(work) ? undefined : requestsFor(work, cluster.url)),
@@ -116,17 +116,17 @@ export function requestsFor(work: Work, url: string): readonly HttpRequest[] {
 
 const bodyOf = (content: unknown): Buffer => Buffer.from(JSON.stringify(content));
 
-/** That many bytes of JSON. */
+/** Returns an object whose JSON encoding is `bytes` long. */
 const objectOf = (bytes: number): object => ({ t: 'x'.repeat(bytes - '{"t":""}'.length) });
 
 const keyPath = (number: number): string => `/v1/kv/key-${String(number).padStart(6, '0')}`;
 const allKeys = Array.from({ length: keyCount }, (_, number) => keyPath(number));
 
-/** The k-th key is asked for in proportion to 1/k, spread evenly: the same order in every run. */
+/** Returns a deterministic Zipf sequence of key paths: key k appears in proportion to 1/k. */
 function drawnKeys(): readonly string[] {
   const weights = allKeys.map((_, place) => 1 / (place + 1));
   const total = sumOf(weights);
-  // Multiples of the golden ratio fall everywhere alike, and never in a pattern of the keys.
+  // Multiples of the golden ratio form a low-discrepancy sequence, which covers [0, 1) evenly.
   const golden = (Math.sqrt(5) - 1) / 2;
   const bounds: number[] = [];
   for (const weight of weights) bounds.push((bounds.at(-1) ?? 0) + weight / total);

@@ -1,12 +1,12 @@
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 
-/** What a report is made of, however it is written. */
+/** A section of a report, independent of the output format. */
 export type Block =
   | { readonly type: 'heading'; readonly level: 1 | 2; readonly text: string }
   | { readonly type: 'text'; readonly text: string }
   | { readonly type: 'commands'; readonly title: string; readonly lines: readonly string[] }
-  /** So many columns are names, the others figures. */
+  /** The first `names` columns are labels. The rest are numbers and are right-aligned. */
   | {
       readonly type: 'table';
       readonly names: number;
@@ -46,7 +46,7 @@ td, th { border-bottom: 1px solid #ddd; padding: 4px 10px; white-space: nowrap; 
 img { max-width: 100%; margin: 1em 0 }
 pre { overflow: auto; background: #f6f6f6; padding: 1em; font-size: 12px }`;
 
-/** One file that needs no other: plots are in it. */
+/** Renders a self-contained HTML page with the plots embedded. */
 export const inHtml = (
   title: string,
   blocks: readonly Block[],

@@ -2,18 +2,18 @@ import { captureState } from '../../src/machines/runtime/snapshot-records.ts';
 import { ServicesOnLog } from '../fixtures/services-on-log.ts';
 import { cpuOf, measured, print, told } from './measured.ts';
 
-/* What it costs a server to decide where one more service goes, beside very many. */
+/* Measures the CPU cost of placing one more service instance when many already exist. */
 
 export function measureServices(count: number): void {
   const log = new ServicesOnLog();
   log.hear(['n0', 'n1', 'n2']);
   const deployUs = cpuOf(() => log.deploy(count));
   log.report('healthy');
-  print(`to place ${count} instances at once, ms of CPU`, (deployUs / 1000).toFixed(0));
+  print(`place ${count} instances at once, ms of CPU`, (deployUs / 1000).toFixed(0));
   const bytes = [...captureState(log.state)].reduce((sum, { length }) => sum + length, 0);
-  print('the state of a server with them, MiB', (bytes / 1024 / 1024).toFixed(1));
+  print('snapshot size, MiB', (bytes / 1024 / 1024).toFixed(1));
   let turn = 0;
-  // As a server does it all the time: code that has just met with a collection is slow.
+  // Repeat within a round, as a real server would: code runs slowly right after a forced GC.
   const perRound = 20;
   const { one, report } = measured(() => {
     const costs = { one: 0, report: 0 };
@@ -24,6 +24,6 @@ export function measureServices(count: number): void {
     }
     return costs;
   });
-  print('to place one more, ms of CPU', told(one));
-  print('to hear that it is well', told(report));
+  print('place one more instance, ms of CPU', told(one));
+  print('apply a health report, ms of CPU', told(report));
 }

@@ -2,15 +2,15 @@ import { spawnSync } from 'node:child_process';
 import { readFileSync } from 'node:fs';
 import type { TestCluster } from '../fixtures/test-cluster.ts';
 
-/* What the operating system knows of processes: nobody has to take their word for it. */
+/* Process statistics read from the operating system, so all systems are measured the same way. */
 
-/** Memory that a process takes now, without the files that it has mapped (as etcd does its own). */
+/** Returns anonymous resident memory, which excludes mapped files such as etcd's database. */
 export function residentMiB(pid: number): number {
   const status = readFileSync(`/proc/${pid}/status`, 'utf8');
   return Number(/RssAnon:\s+(\d+)/.exec(status)?.[1]) / 1024;
 }
 
-/** The same, of a server or of the client server. */
+/** Returns the resident memory of a server or the gateway, in MiB. */
 export const memoryOf = (cluster: TestCluster, id: string): number =>
   residentMiB(cluster.process(id).pid ?? 0);
 
@@ -22,8 +22,8 @@ type Socket = {
 };
 
 /**
- * Bytes that one process has sent to some others of this machine, over the connections that are
- * open now. NaN where there is no `ss`.
+ * Returns the bytes that process `from` has sent to the processes `to` over currently open
+ * connections, or NaN if `ss` is not available.
  */
 export function bytesSent(from: number, to: ReadonlySet<number>): number {
   const { status, stdout } = spawnSync('ss', ['-tinHOp', 'state', 'established'], {
@@ -38,7 +38,7 @@ export function bytesSent(from: number, to: ReadonlySet<number>): number {
     .reduce((sum, socket) => sum + socket.bytesSent, 0);
 }
 
-/** Addresses as `[::ffff:127.0.0.1]:80` and `127.0.0.1:80` are the same. */
+/** Parses a line of `ss` output, normalising `[::ffff:127.0.0.1]:80` to `127.0.0.1:80`. */
 function socketOf(line: string): Socket[] {
   const [, , own = '', other = ''] = line.replaceAll(/\[::ffff:([\d.]+)\]/g, '$1').split(/\s+/);
   const pid = /pid=(\d+)/.exec(line)?.[1];

@@ -2,7 +2,7 @@ import { type FigureName, figures, type Result, valuesOf } from './figures.ts';
 import { median } from './measured.ts';
 import type { Plot } from './suites.ts';
 
-/* Points are medians, and whiskers the range over the runs. */
+/* Charts for the report. Points show the median and whiskers show the range over the runs. */
 
 export type Chart = { readonly option: object; readonly heightPx: number };
 
@@ -10,21 +10,21 @@ const colours = ['#2563eb', '#f59e0b', '#10b981', '#8b5cf6', '#ef4444'];
 const [headPx, footPx, rowPx, lineChartPx] = [95, 65, 46, 480];
 const text = { fontSize: 13, color: '#222' };
 const faint = { lineStyle: { color: '#e5e5e5' } };
-/** Beyond it, small values could no longer be told apart on an even scale. */
+/** A chart uses a log scale when its largest value is at least this many times its smallest. */
 const evenScaleMax = 20;
 
-/** What stands on the axis of a figure alone. */
+/** Legend labels for the ratio chart. */
 const ratioNames: Readonly<Partial<Record<FigureName, string>>> = {
-  rate: 'requests per second (more is better)',
-  cpu: 'CPU per request (less is better)',
-  p50: 'median latency (less is better)',
+  rate: 'requests per second (higher is better)',
+  cpu: 'CPU per request (lower is better)',
+  p50: 'median latency (lower is better)',
 };
 
 const unique = (names: readonly string[]): readonly string[] => [...new Set(names)];
 export const rowsOf = (results: readonly Result[]): readonly string[] =>
   unique(results.map(({ row }) => row));
 
-/** How many times the other side's figure ours is, run by run: they took turns. */
+/** Returns the ratio of our metric to the baseline's for each pair of interleaved runs. */
 export function ratiosOf(
   results: readonly Result[],
   row: string,
@@ -45,7 +45,7 @@ export function chartOf(plot: Plot, results: readonly Result[]): Chart {
         name: ratioNames[name] ?? figures[name].title,
         values: new Map(rows.map(row => [row, ratiosOf(results, row, name)])),
       }));
-      return pointChart(plot.title, rows, lines, `times ${sides[1] ?? ''}`);
+      return pointChart(plot.title, rows, lines, `ratio to ${sides[1] ?? ''}`);
     }
     case 'points': {
       const lines = sides.flatMap(side =>
@@ -65,7 +65,7 @@ export function chartOf(plot: Plot, results: readonly Result[]): Chart {
 
 type Line = { readonly name: string; readonly values: ReadonlyMap<string, readonly number[]> };
 
-/** A row for each name, which can be read that way; what is compared stands below each other. */
+/** Builds a horizontal dot plot with one labelled band per row and the series stacked within it. */
 function pointChart(
   title: string,
   rows: readonly string[],

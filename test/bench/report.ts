@@ -10,8 +10,9 @@ import { type SuiteName, suiteNames, suites, usualSuites } from './suites.ts';
 import { writeReport } from './write-report.ts';
 
 /*
- * `npm run bench -- report [FOLDER] [SUITE …]`: what this program does, and what it costs, beside
- * etcd (`--beside ../before`: beside what was built there; `--beside nobody`).
+ * `npm run bench -- report [FOLDER] [SUITE …]`: measures throughput, latency and resource use,
+ * compared with etcd. `--beside ../before` compares with the build in that directory instead, and
+ * `--beside nobody` skips the comparison.
  */
 
 const usualFolder = 'docs/benchmarks/latest';
@@ -26,7 +27,7 @@ export async function benchReport(...words: string[]): Promise<void> {
   const named = positionals.slice(isSuite(first) ? 0 : 1);
   const unknown = named.find(word => !isSuite(word));
   if (unknown !== undefined) {
-    throw new StartupError(`there is no suite ${unknown}, only ${suiteNames.join(', ')}`);
+    throw new StartupError(`unknown suite ${unknown}: expected one of ${suiteNames.join(', ')}`);
   }
   const wanted = named.length > 0 ? named.filter(isSuite) : usualSuites;
   const [scale, runs] = [numberOf('scale', values.scale), numberOf('runs', values.runs)];
@@ -65,6 +66,6 @@ function besideOf(whom: string): Bench['beside'] {
   if (whom !== 'etcd') return servers => startBuild(whom, { folder: whom, servers });
   if (etcdVersion() !== undefined) return startEtcd;
   throw new StartupError(
-    'there is no etcd here (Debian: etcd-server); --beside nobody does without it',
+    'etcd is not installed (Debian: etcd-server); pass --beside nobody to skip the comparison',
   );
 }

@@ -13,7 +13,7 @@ const underWay = 8;
 const runsMax = 3;
 const patienceMs = 300_000;
 
-/** Fills a cluster, kills all of it, and wipes one server: how long until all is as before? */
+/** Fills a cluster, then measures recovery after killing all servers and after wiping one. */
 export async function runRestarts(
   suite: string,
   rows: readonly RestartRow[],
@@ -29,7 +29,7 @@ export async function runRestarts(
       for (let run = 0; run < Math.min(bench.runs, runsMax); run += 1) {
         runs.push({ ...(await restartAll(cluster, row, count)), ...(await wipeOne(cluster)) });
       }
-      const command = `${count} of them, kill -9`;
+      const command = `load ${count} items, then kill -9`;
       bench.done({ suite, row: row.name, side: 'gossip-raft', command, runs });
     } finally {
       await owner.end();
@@ -64,7 +64,9 @@ async function fill(cluster: TestCluster, what: RestartRow['holds'], count: numb
 const keyOf = (place: number): string => `key-${String(place).padStart(9, '0')}`;
 const putOf = (place: number): object => ({ op: 'put', key: keyOf(place), value });
 
-/** Until the newest of what it held is read again, linearizably. */
+/**
+ * Kills and restarts all servers, and measures the time to a linearizable read of the last item.
+ */
 async function restartAll(
   cluster: TestCluster,
   { holds }: RestartRow,
@@ -75,7 +77,7 @@ async function restartAll(
   for (const id of cluster.ids) cluster.startServer(id);
   const newest = holds === 'objects' ? `/v1/entries?from=${count}` : `/v1/kv/${keyOf(count - 1)}`;
   await until(
-    'what it held',
+    'the last item to be readable',
     async () => {
       const answer = await fetch(`${cluster.url}${newest}`).catch(() => undefined);
       return answer?.status === 200 && (await answer.text()).includes(value);
@@ -89,14 +91,14 @@ async function restartAll(
   return { restart: seconds, restartCpu: cpuUs / 1e6, memory };
 }
 
-/** A follower comes back with nothing. */
+/** Replaces a follower with an empty server and measures how long it takes to catch up. */
 async function wipeOne(cluster: TestCluster): Promise<Figures> {
   const leader = await cluster.leader();
   const [lost = ''] = cluster.ids.filter(id => id !== leader);
   await cluster.reaches('GREEN');
   await cluster.kill(lost);
-  // Nobody is replaced who may still be there.
-  await until('it may be replaced', async () => {
+  // The cluster refuses to replace a member that may still be alive, so retry.
+  await until('the replacement to be accepted', async () => {
     const { status } = await cluster.send('POST', `/v1/members/${lost}/replace`);
     return status === 202;
   });
@@ -104,7 +106,7 @@ async function wipeOne(cluster: TestCluster): Promise<Figures> {
   const startedAt = performance.now();
   cluster.startServer(lost);
   await until(
-    'it has caught up',
+    'the replaced server to catch up',
     async () => (await cluster.view().catch(() => undefined))?.health === 'GREEN',
     patienceMs,
   );

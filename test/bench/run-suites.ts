@@ -8,7 +8,7 @@ import { runStarts } from './starts.ts';
 import { type Suite, type SuiteName, suites } from './suites.ts';
 import { runWatches } from './watches.ts';
 
-/** One after the other; nothing else may run on the machine meanwhile. */
+/** Runs the suites sequentially. The machine should be otherwise idle. */
 export async function runSuites(
   names: readonly SuiteName[],
   options: Omit<Bench, 'done'>,
@@ -24,8 +24,8 @@ export async function runSuites(
   };
   for (const name of names) {
     await runSuite(name, suites[name], { ...options, done }).catch((error: Error) => {
-      // What others have shown in many minutes is not lost with it.
-      const nothing = { row: 'what is left', side: 'all', command: '', runs: [] };
+      // Record the failure without discarding the results of the other suites.
+      const nothing = { row: 'remaining rows', side: 'all', command: '', runs: [] };
       results.push({ suite: name, ...nothing, problem: error.message });
     });
   }

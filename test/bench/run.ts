@@ -4,9 +4,9 @@ import { measureServices } from './placement.ts';
 import { measureSnapshots } from './snapshots.ts';
 
 /*
- * `npm run costs`, `npm run costs -- entries`, `-- keys 200000`, `-- snapshots 1000000`,
- * `-- services 1000`: what writes, reads of the past, snapshots and decisions on services cost in
- * CPU, without network or disk. Nothing is checked here: a busy machine would only make it fail.
+ * `npm run costs [-- entries | keys 200000 | snapshots 1000000 | services 1000]`: CPU
+ * microbenchmarks of writes, historical reads, snapshots and service placement, without network or
+ * disk. They assert no thresholds, because those would fail on a busy machine.
  */
 
 const [, , only, count] = process.argv;
@@ -17,7 +17,7 @@ const parts = {
   snapshots: () => measureSnapshots(Number(count ?? 200_000)),
 };
 if (only !== undefined && !Object.hasOwn(parts, only)) {
-  console.error(`there is no part ${only}: it is one of ${Object.keys(parts).join(', ')}`);
+  console.error(`unknown benchmark ${only}: expected one of ${Object.keys(parts).join(', ')}`);
   process.exitCode = 2;
 }
 for (const [name, measure] of Object.entries(parts)) {

@@ -7,8 +7,9 @@ import { cpuOfProcesses } from './job-peers.ts';
 import { print, told } from './measured.ts';
 
 /*
- * `npm run bench -- services 20`: how long it takes to deploy, to lose a server so many times, and
- * to move a third of a thousand; and what services cost that only run.
+ * `npm run bench -- services 20`: measures deployment latency, idle overhead, failover, and
+ * draining a node that runs a third of 1,000 instances. The argument is the number of SIGSTOP
+ * trials.
  */
 
 const patienceMs = 120_000;
@@ -44,10 +45,10 @@ async function timed(run: () => Promise<unknown>): Promise<number> {
 async function removeAll(fleet: Fleet, names: readonly string[]): Promise<void> {
   await fleet.say(...names.map(name => ({ op: 'services.remove' as const, name, by: 'bench' })));
   const isEmpty = async () => (await fleet.instances()).length === 0;
-  await until('all is gone', isEmpty, patienceMs);
+  await until('all instances to be removed', isEmpty, patienceMs);
 }
 
-/** At the gateway of each server in turn, beside puts. */
+/** Deploys services one at a time through each server's TCP port, with plain puts as a baseline. */
 async function deploySingly(fleet: Fleet): Promise<void> {
   const { cluster } = fleet;
   const names = Array.from({ length: 30 }, (_, place) => `one-${place}`);
@@ -58,9 +59,9 @@ async function deploySingly(fleet: Fleet): Promise<void> {
     accepted.push(await timed(() => fleet.send(id, sleeper(name))));
     started.push(await timed(() => until(name, () => place < fleet.processes().length)));
   }
-  print('a put of one object', `${told(puts.slice(5), 1)} ms`);
-  print('a compose file over TCP, until it is accepted', `${told(accepted.slice(5), 1)} ms`);
-  print('from then to a running process', `${told(started.slice(5), 0)} ms`);
+  print('put of one object', `${told(puts.slice(5), 1)} ms`);
+  print('compose file over TCP, until accepted', `${told(accepted.slice(5), 1)} ms`);
+  print('from acceptance to a running process', `${told(started.slice(5), 0)} ms`);
   await removeAll(fleet, names);
 }
 
@@ -73,7 +74,7 @@ async function deployAtOnce(fleet: Fleet): Promise<void> {
     answers = await Promise.all(
       names.map((name, place) => fleet.send(cluster.ids[place % 3] ?? '', sleeper(name))),
     );
-    await until('all run', () => fleet.processes().length >= names.length, patienceMs);
+    await until('all instances to run', () => fleet.processes().length >= names.length, patienceMs);
   });
   await wait(3000);
   const running = fleet.processes().map(({ instance }) => instance);
@@ -84,14 +85,14 @@ async function deployAtOnce(fleet: Fleet): Promise<void> {
   const doubled = running.length - new Set(running).size;
   const terms = (await cluster.view()).term - term;
   print(
-    'accepted, running, doubled, terms',
+    'accepted, running, duplicates, new terms',
     `${accepted}, ${running.length}, ${doubled}, ${terms}`,
   );
-  print('on each server', perNode.join(', '));
+  print('instances per server', perNode.join(', '));
   await removeAll(fleet, names);
 }
 
-/** Twenty services that only run. */
+/** Measures the CPU use and log growth caused by 20 idle instances. */
 async function rest(fleet: Fleet): Promise<void> {
   const { cluster } = fleet;
   await fleet.deploy('idle', unitOf('idle', { replicas: 20 }));
@@ -108,9 +109,9 @@ async function rest(fleet: Fleet): Promise<void> {
   const after = await look();
   const shares = (of: 'servers' | 'agents'): string =>
     after[of].map((us, at) => ((us - (before[of][at] ?? 0)) / seconds / 1e4).toFixed(1)).join(', ');
-  print('20 services at rest, % of a core: servers', shares('servers'));
-  print('their agents', shares('agents'));
-  print('entries of the log per second', ((after.index - before.index) / seconds).toFixed(2));
+  print('20 idle instances, % of a core: servers', shares('servers'));
+  print('20 idle instances, % of a core: agents', shares('agents'));
+  print('log entries per second', ((after.index - before.index) / seconds).toFixed(2));
   await removeAll(fleet, ['idle']);
 }
 
@@ -128,9 +129,9 @@ async function loseServers(fleet: Fleet, count: number): Promise<void> {
       }),
     );
     cluster.startServer(id);
-    await until('it is back', async () => (await fleet.nodes().catch(() => 0)) === 3, patienceMs);
+    await until('the node to rejoin', async () => (await fleet.nodes().catch(() => 0)) === 3, patienceMs);
   }
-  print('kill -9 of a server, until its services are well', `${told(tookMs, 0)} ms`);
+  print('kill -9 of a server, until services are healthy', `${told(tookMs, 0)} ms`);
   await removeAll(fleet, ['shop']);
 }
 
@@ -138,12 +139,15 @@ const seen = (fleet: Fleet): Promise<readonly Instance[]> => fleet.instances().c
 const areWellWithout = (all: readonly Instance[], id: string): boolean =>
   all.length === 3 && all.every(({ state, node }) => state === 'healthy' && node !== id);
 
-/** Looks so often that nothing begins and ends in between. */
+/** Polls every 5 ms, which is often enough not to miss a short-lived process. */
 async function closely(look: () => boolean): Promise<void> {
   while (!look()) await wait(5);
 }
 
-/** With short times, for there are many: what runs on a server that stands still has to be gone. */
+/**
+ * Suspends a server repeatedly and checks that its instance stops before the replacement starts.
+ * Short timeouts keep the trials fast.
+ */
 async function standStill(fleet: Fleet, count: number): Promise<void> {
   const { cluster } = fleet;
   await fleet.silence(2000, 3500);
@@ -153,7 +157,7 @@ async function standStill(fleet: Fleet, count: number): Promise<void> {
   for (let turn = 0; turn < count; turn += 1) {
     const [{ node = '', epoch = 0 } = {}] = await fleet.areWell(1);
     let isDoubled = false;
-    /** Whether it has ended. Its agent says so, and another one may run within some 30 ms. */
+    /** True once the old process has exited. Its replacement may start about 30 ms later. */
     const isGone = (): boolean => {
       const running = fleet.processes().map(one => one.epoch);
       isDoubled ||= running.length > 1;
@@ -165,10 +169,10 @@ async function standStill(fleet: Fleet, count: number): Promise<void> {
     await closely(isSucceeded);
     if (isDoubled) doubled += 1;
     cluster.signal(node, 'SIGCONT');
-    await until('it is back', async () => (await fleet.nodes().catch(() => 0)) === 3, patienceMs);
+    await until('the node to rejoin', async () => (await fleet.nodes().catch(() => 0)) === 3, patienceMs);
   }
-  print(`${count} times SIGSTOP: its service is gone after`, `${told(goneMs, 0)} ms, of 3500`);
-  print('two at once', `${doubled}`);
+  print(`SIGSTOP until the instance stops, ${count} trials`, `${told(goneMs, 0)} ms (limit 3500)`);
+  print('trials with overlapping instances', `${doubled}`);
   await fleet.silence(5000, 8000);
   await removeAll(fleet, ['shop']);
 }
@@ -180,7 +184,7 @@ async function drainThousand(fleet: Fleet): Promise<void> {
     await fleet.areWell(1000);
   });
   print(
-    '1,000 instances that run nothing, until all are well',
+    '1,000 mock instances, until all are healthy',
     `${(deployMs / 1000).toFixed(1)} s`,
   );
   const isEmpty = async (): Promise<boolean> => {
@@ -189,7 +193,7 @@ async function drainThousand(fleet: Fleet): Promise<void> {
   };
   const drainMs = await timed(async () => {
     await fleet.say({ op: 'services.mark', node: id, as: 'draining', by: 'bench' });
-    await until('it is empty', isEmpty, 10 * patienceMs);
+    await until('the node to drain', isEmpty, 10 * patienceMs);
   });
-  print('a third of them leaves its server', `${(drainMs / 1000).toFixed(1)} s`);
+  print('drain a node with a third of the instances', `${(drainMs / 1000).toFixed(1)} s`);
 }

@@ -1,62 +1,62 @@
 import type { HttpLoad, HttpRequest, LoadFigures } from './http-load.ts';
 
-/** What is asked of all whom a bench compares; each has requests of its own for it. */
+/** A system-independent workload. Each target translates it into its own requests. */
 export type Work =
-  /** Objects of so many bytes, posted together. */
+  /** Appends `objects` objects of `bytes` bytes each in one request. */
   | { readonly type: 'put'; readonly objects: number; readonly bytes: number }
   | KeyWork
-  /** Of many keys, some of which are asked for much more often than others. */
+  /** Reads and writes many keys with a Zipf distribution. */
   | { readonly type: 'mixed'; readonly writeShare: number }
   | { readonly type: 'transaction'; readonly writes: number };
 
-/** A single key, over HTTP unless this says something else. */
+/** Reads or writes one key. Uses HTTP, except for the targets that `speakGrpc` selects. */
 export type KeyWork = { readonly speakGrpc?: 'etcd' | 'both' } & (
   | { readonly type: 'write' }
   | { readonly type: 'read'; readonly consistency: 'lease' | 'quorum' | 'local' }
 );
 
-/** Throws unless all were answered with success. */
+/** Sends a load. Throws if any request fails. */
 export type Sender = (load: HttpLoad) => Promise<LoadFigures>;
 
 export type Member = {
-  readonly role: 'leader' | 'follower' | 'client server';
+  readonly role: 'leader' | 'follower' | 'gateway';
   readonly pid: number;
 };
 
-/** Of all servers together since their start; NaN where somebody does not count it. */
+/** Cluster-wide counters since startup. A counter that the target does not expose is NaN. */
 export type Counts = {
   readonly syncs: number;
   readonly entries: number;
-  /** Between servers. */
+  /** Messages sent between servers. */
   readonly messages: number;
-  /** Writes that a client server has sent on, and the messages that they shared. */
+  /** Writes forwarded by the gateway. `commandMessages` counts the batches that carried them. */
   readonly commands: number;
   readonly commandMessages: number;
-  /** Objects that were posted, as the log has them: none may be lost or doubled. */
+  /** Objects stored in the log, used to detect lost or duplicate writes. */
   readonly objects: number;
 };
 
-/** One of those that are compared: servers, each write on the disks of a majority. */
+/** A cluster under test that stores each write on the disks of a majority. */
 export type Side = {
   readonly name: string;
   members(): Promise<readonly Member[]>;
-  /** Undefined: it has nothing like it. */
+  /** Returns the HTTP requests for a workload, or undefined if the target has no equivalent. */
   requests(work: Work): readonly HttpRequest[] | undefined;
-  /** For work that its own client sends. */
+  /** Returns a sender if the workload goes through the target's own SDK. */
   ownClient?(work: Work): Sender | undefined;
   counts(): Promise<Counts>;
   stop(): Promise<void>;
 };
 
-/** Whoever waits long is slow, and that is measured; it is no failure. */
+/** A long timeout, so that a slow request is recorded as latency instead of failing. */
 export const patienceMs = 60_000;
 export const patience = { 'x-deadline-ms': String(patienceMs) };
 
-/** Of values, wherever nothing else is said. */
+/** Default size of a value. */
 export const valueBytes = 256;
 export const value = 'x'.repeat(valueBytes);
 
-/** Reads figures as Prometheus does: those of a name, and of a label where one is given. */
+/** Scrapes `/metrics` and returns a function that selects values by name and optional label. */
 export async function readMetrics(
   url: string,
 ): Promise<(name: string, label?: string) => readonly number[]> {
@@ -67,6 +67,6 @@ export async function readMetrics(
       .map(line => Number(line.slice(line.lastIndexOf(' '))));
 }
 
-/** NaN of nothing: it is not counted there. */
+/** Adds up the values. An empty list means the metric is not exposed, and gives NaN. */
 export const sumOf = (values: readonly number[]): number =>
   values.length === 0 ? Number.NaN : values.reduce((sum, one) => sum + one, 0);

@@ -3,10 +3,10 @@ import { putKey } from '../fixtures/commands.ts';
 import { LogOn, restored } from '../machines/runtime/log-on.ts';
 import { cpuOf, few, measured, print, told } from './measured.ts';
 
-/* How long a snapshot of very many keys holds up everything else, and what a restart reads. */
+/* Measures how long a large snapshot blocks the event loop, and the cost of restoring it. */
 
 const perEntry = 100;
-/** What is written in one go, before other work has its turn. */
+/** Bytes serialised before a server yields to the event loop. */
 const sliceBytes = 256 * 1024;
 
 export function measureSnapshots(count: number): void {
@@ -20,15 +20,15 @@ export function measureSnapshots(count: number): void {
   const heapMiB = process.memoryUsage().heapUsed / 1024 / 1024;
   print(`${count} keys of 256 bytes, MiB of heap`, heapMiB.toFixed(0));
   const { hold, slice, all } = measured(() => writingOf(log), few);
-  print('to take hold of them, ms of CPU', told(hold));
-  print('the longest slice of writing them, ms', told(slice));
+  print('capture the state, ms of CPU', told(hold));
+  print('longest serialisation slice, ms', told(slice));
   print('all slices, ms', told(all, 0));
   const written = [...captureState(log.state)];
   const { restore } = measured(
     () => ({ restore: cpuOf(() => void restored(written, log.state)) / 1000 }),
     few,
   );
-  print('to restore them, ms of CPU', told(restore, 0));
+  print('restore the snapshot, ms of CPU', told(restore, 0));
 }
 
 const valueFor = (key: number): string => String(key).padEnd(256, 'v');
@@ -43,12 +43,12 @@ function writingOf({ state }: LogOn): Readonly<Record<'hold' | 'slice' | 'all', 
   return { hold: hold / 1000, slice: Math.max(...slices), all };
 }
 
-/** How long each slice holds up this thread; nothing of it is kept, as by a server. */
+/** Returns how long each slice blocks the thread. Like a server, it does not retain the records. */
 function slicesOf(records: Iterable<Uint8Array>): number[] {
   const rest = records[Symbol.iterator]();
   const slices: number[] = [];
   for (let isDone = false; !isDone; ) {
-    // Not CPU: that of the threads which collect garbage beside this one holds up nobody.
+    // Use wall-clock time: CPU time includes background GC threads, which do not block this thread.
     const startedAt = performance.now();
     for (let bytes = 0; bytes < sliceBytes && !isDone; ) {
       const next = rest.next();

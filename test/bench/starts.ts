@@ -9,11 +9,11 @@ import { requestsFor } from './own-side.ts';
 import type { StartRow } from './suites.ts';
 
 const firstPuts = 10_000;
-/** What a load has left to compile and to collect is done by then. */
+/** Time for JIT compilation and garbage collection to finish after a load. */
 const settleMs = 2000;
 const restMs = 10_000;
 
-/** What a newcomer sees before V8 has compiled the program, and what it costs to do nothing. */
+/** Measures throughput before and after JIT warm-up, and idle CPU use. */
 export async function runStarts(
   suite: string,
   rows: readonly StartRow[],
@@ -23,7 +23,7 @@ export async function runStarts(
     const load = { clients, count: Math.max(clients, Math.round(firstPuts * bench.scale)) };
     const runs: Figures[] = [];
     for (let run = 0; run < bench.runs; run += 1) runs.push(await startOnce(load, bench));
-    const command = `h2load -c${clients} -n${load.count}, as for posted objects`;
+    const command = `h2load -c${clients} -n${load.count}, as for journal appends`;
     bench.done({ suite, row: name, side: 'gossip-raft', command, runs });
   }
 }
@@ -47,7 +47,7 @@ async function startOnce(load: HttpLoad, bench: Bench): Promise<Figures> {
   }
 }
 
-/** Of a core, the mean of all servers. */
+/** Returns the mean idle CPU use per server, as a percentage of one core. */
 async function idlePercent(cluster: TestCluster, { scale }: Bench): Promise<number> {
   const servers = cluster.ids.map(id => cluster.process(id));
   await wait(settleMs * scale);

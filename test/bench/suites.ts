@@ -1,39 +1,41 @@
 import type { FigureName } from './figures.ts';
 import type { Work } from './side.ts';
 
-/** Requests over HTTP, in bursts, beside others that can do the same. */
+/** A workload that is sent in bursts to every target that supports it. */
 export type LoadRow = {
   readonly name: string;
   readonly work: Work;
   readonly clients: number;
-  /** Sent at this part of the rate that both sides can do, whatever comes of them. */
+  /**
+   * If set, requests are sent at a fixed rate: this fraction of the slowest target's throughput.
+   */
   readonly ofCapacity?: number;
   readonly servers?: number;
 };
 
-/** Objects with names of their own, which are looked for in the end. */
+/** Appends objects with unique IDs and verifies the journal afterwards. */
 export type CountedRow = {
   readonly name: string;
   readonly objects: number;
   readonly bytes: number;
-  /** In the middle of it. */
+  /** Kill the leader halfway through the run. */
   readonly killsLeader?: boolean;
 };
 
-/** What servers hold when they are killed. */
+/** The data to load before the servers are killed and restarted. */
 export type RestartRow = {
   readonly name: string;
   readonly holds: 'objects' | 'keys';
   readonly count: number;
 };
 
-/** Puts go on and on. */
+/** One interval of a sustained put load. */
 export type EnduranceRow = { readonly name: string; readonly seconds: number };
 
-/** So many watch the key that is written. */
+/** Writes one key while `watchers` clients watch it. */
 export type WatchRow = { readonly name: string; readonly watchers: number };
 
-/** A cluster that has just been started. */
+/** A load sent to a freshly started cluster. */
 export type StartRow = { readonly name: string; readonly clients: number };
 
 export type Plot = {
@@ -65,7 +67,7 @@ const generator = ['ceiling', 'floor'] as const;
 const ofLoad = [speed, [...cost, ...memory, 'leaderBytes'], [...sharing, ...generator]] as const;
 
 const compared: readonly Plot[] = [
-  { type: 'ratios', title: 'Side by side', figures: ['rate', 'cpu', 'p50'] },
+  { type: 'ratios', title: 'Relative performance', figures: ['rate', 'cpu', 'p50'] },
   { type: 'points', title: 'Requests per second', figures: ['rate'] },
 ];
 
@@ -84,13 +86,13 @@ const keyRow = (what: string, work: Work, clients: number): LoadRow => ({
 const read = (consistency: 'lease' | 'quorum' | 'local') =>
   ({ type: 'read', consistency }) as const;
 
-/** In the order of the report. */
+/** All suites, in report order. */
 export const suites = {
   put: {
     type: 'load',
-    title: 'Posted objects',
+    title: 'Journal appends',
     about:
-      'So many objects in a request. etcd puts keys: one over its gateway, several as a transaction over gRPC, whose requests are smaller.',
+      'Each row gives the number and size of the objects in one request. etcd writes keys instead: a single key through its HTTP gateway, or several in a gRPC transaction, which has smaller requests.',
     tables: ofLoad,
     plots: compared,
     rows: [
@@ -104,15 +106,15 @@ export const suites = {
     type: 'load',
     title: 'Keys',
     about:
-      'Values of 256 B. Reads by lease and by quorum are both compared with linearizable reads of etcd, local ones with its serializable reads. etcd is asked over its HTTP gateway, and where that is said over gRPC, as its own clients do, while we are asked over HTTP; `both over gRPC` is the client for programs, from one process of Node.js, beside the same requests of a generator to etcd. The keys of the mixed work are 1,000, the k-th of which is asked for in proportion to 1/k.',
+      'Values are 256 B. Lease and quorum reads are compared with linearizable reads in etcd, and local reads with serializable reads. Single-key requests use HTTP for both systems by default. In `etcd over gRPC` rows, only etcd uses gRPC. In `both over gRPC` rows, gossip-raft is driven by its SDK in one Node.js process and etcd by h2load. The mixed workload uses 1,000 keys with a Zipf distribution (key k in proportion to 1/k).',
     tables: ofLoad,
     plots: compared,
     rows: [
       ...[1, 64, 256].map(clients => keyRow('write', { type: 'write' }, clients)),
-      ...[1, 64, 256].map(clients => keyRow('read by lease', read('lease'), clients)),
-      ...[keyRow('read by quorum', read('quorum'), 64), keyRow('local read', read('local'), 64)],
+      ...[1, 64, 256].map(clients => keyRow('lease read', read('lease'), clients)),
+      ...[keyRow('quorum read', read('quorum'), 64), keyRow('local read', read('local'), 64)],
       keyRow('write, etcd over gRPC', { type: 'write', speakGrpc: 'etcd' }, 64),
-      keyRow('read by quorum, etcd over gRPC', { ...read('quorum'), speakGrpc: 'etcd' }, 64),
+      keyRow('quorum read, etcd over gRPC', { ...read('quorum'), speakGrpc: 'etcd' }, 64),
       ...[1, 64].map(clients =>
         keyRow('write, both over gRPC', { type: 'write', speakGrpc: 'both' }, clients),
       ),
@@ -121,29 +123,29 @@ export const suites = {
       ),
       keyRow('95 % reads, 5 % writes', { type: 'mixed', writeShare: 0.05 }, 64),
       ...[8, 32].map(clients =>
-        keyRow('100 writes at once', { type: 'transaction', writes: 100 }, clients),
+        keyRow('100-write transaction', { type: 'transaction', writes: 100 }, clients),
       ),
     ],
   },
   open: {
     type: 'load',
-    title: 'At a fixed rate',
+    title: 'Fixed request rate',
     about:
-      'Puts of one object of 256 B that arrive at a part of the rate that both can do, whatever becomes of those before. Latencies count from when a request was due, so a pause is felt by all whom it has kept waiting.',
+      'Puts of one 256 B object arrive at a fixed fraction of the throughput of the slower system (open loop). Latency is measured from the scheduled send time, which corrects for coordinated omission.',
     tables: [speed, [...cost, ...memory, ...generator]],
     plots: [
-      { type: 'percentiles', title: 'Latency, counted from when it was due', figures: latencies },
+      { type: 'percentiles', title: 'Latency from the scheduled send time', figures: latencies },
     ],
     rows: [0.25, 0.5, 0.75].map(ofCapacity => ({
-      ...{ name: `${100 * ofCapacity} % of the capacity`, work: put(1, 256), clients: 64 },
+      ...{ name: `${100 * ofCapacity} % of capacity`, work: put(1, 256), clients: 64 },
       ofCapacity,
     })),
   },
   sizes: {
     type: 'counted',
-    title: 'Few and many, small and large: what is lost, doubled or made up',
+    title: 'Data integrity: lost, duplicate and phantom writes',
     about:
-      'Each object has a name of its own, is sent once by one of 32 clients, and is looked for in the end. Lost is what was acknowledged and is not there; a phantom is there and was refused or never sent. The sender checks each answer and takes much of the machine: its rates are not the limit of the servers.',
+      '32 clients send objects with unique IDs, once each, and the journal is checked afterwards. A lost object was acknowledged but is missing. A phantom is present although it was refused or never sent. The sender checks every response and uses much of the CPU, so these rates are below the limit of the servers.',
     tables: [['acknowledged', 'refused', 'unknown', 'lost', 'doubled', 'phantoms'], speed],
     plots: [{ type: 'percentiles', title: 'Latency', figures: latencies }],
     rows: [
@@ -158,16 +160,16 @@ export const suites = {
     type: 'watch',
     title: 'Watch fan-out',
     about:
-      'One client writes a key of 256 B 100 times. Latencies count from sending a write until the last watcher has its event; then the next one is sent. Each watcher has an HTTP connection of its own, and all are read by one process on the same cores.',
+      'One client writes a 256 B value to a key 100 times, one write at a time. Latency is measured from sending a write until the last watcher receives its event. Each watcher has its own HTTP connection, and one process on the same machine reads them all.',
     tables: [['eventRate', 'p50', 'p90', 'max', 'cpu', 'clientServerCpu', 'clientServerMemory']],
-    plots: [{ type: 'points', title: 'Until all have heard of a write, ms', figures: ['p50'] }],
+    plots: [{ type: 'points', title: 'Time until all watchers receive a write, ms', figures: ['p50'] }],
     rows: [1, 100, 1000].map(watchers => ({ name: `${people(watchers)} watching`, watchers })),
   },
   start: {
     type: 'start',
-    title: 'Cold, warm, and at rest',
+    title: 'Cold start, warm throughput and idle CPU',
     about:
-      'A new cluster for each run: its first 10,000 puts of 256 B, 10,000 more after the warm-up, then ten seconds in which nobody asks anything.',
+      'Each run starts a new cluster and measures its first 10,000 puts of 256 B, another 10,000 after warm-up, and then ten idle seconds.',
     tables: [['firstRate', 'rate', 'firstShare', 'idleCpu']],
     plots: [],
     rows: [{ name: people(64), clients: 64 }],
@@ -176,11 +178,11 @@ export const suites = {
     type: 'restart',
     title: 'Restart',
     about:
-      'All servers are killed with kill -9 and started again; then one of them loses its disk, is replaced, and gets everything from the others. Values of 256 B.',
+      'All servers are killed with kill -9 and restarted. Then one follower is wiped and replaced, and catches up from the others. Values are 256 B.',
     tables: [['restart', 'restartCpu', 'catchUp', 'memory']],
     plots: [{ type: 'points', title: 'Seconds', figures: ['restart', 'catchUp'] }],
     rows: [
-      { name: '1,000,000 posted objects', holds: 'objects', count: 1_000_000 },
+      { name: '1,000,000 journal entries', holds: 'objects', count: 1_000_000 },
       { name: '1,000,000 keys', holds: 'keys', count: 1_000_000 },
     ],
   },
@@ -188,7 +190,7 @@ export const suites = {
     type: 'endurance',
     title: 'Ten minutes at full load',
     about:
-      'Puts of one object of 256 B by 64 clients, one after the other without a pause: what becomes of memory, and whether anybody is taken for dead who is only busy.',
+      '64 clients continuously put single 256 B objects. The run shows memory growth, event-loop stalls, and whether load causes spurious elections.',
     tables: [['rate', 'p50', 'p99', 'max', 'elections', 'pause', 'usualPause', ...memory]],
     plots: [{ type: 'points', title: 'Memory, MiB', figures: ['memory', 'clientServerMemory'] }],
     rows: Array.from({ length: 10 }, (_, minute) => ({
@@ -197,15 +199,15 @@ export const suites = {
   },
   growth: {
     type: 'load',
-    title: 'More servers',
-    about: 'Puts of one object of 256 B, 64 clients. All servers share the cores of one machine.',
+    title: 'Cluster size',
+    about: '64 clients put single 256 B objects. All servers share the cores of one machine.',
     tables: [
       ['rate', 'leaderCpu', 'followerCpu', 'cpu'],
       ['leaderBytes', ...sharing],
     ],
     plots: [
-      { type: 'points', title: 'CPU of the leader for a put, µs', figures: ['leaderCpu'] },
-      { type: 'points', title: 'Sent by the leader for a put, KiB', figures: ['leaderBytes'] },
+      { type: 'points', title: 'Leader CPU per put, µs', figures: ['leaderCpu'] },
+      { type: 'points', title: 'Data sent by the leader per put, KiB', figures: ['leaderBytes'] },
     ],
     rows: [3, 5, 7, 13].map(servers => ({
       ...{ name: `${servers} servers`, work: put(1, 256), clients: 64, servers },
@@ -213,22 +215,22 @@ export const suites = {
   },
   smoke: {
     type: 'load',
-    title: 'Some of everything',
-    about: 'To see that all of it works, at a small scale.',
+    title: 'Smoke test',
+    about: 'Runs each kind of workload at a small scale to check that the benchmark works.',
     tables: ofLoad,
     plots: compared,
     rows: [
       ...[putRow(1, 256, 16), putRow(1, 65_536, 2), putRow(100, 256, 4)],
-      ...[keyRow('write', { type: 'write' }, 16), keyRow('read by lease', read('lease'), 16)],
+      ...[keyRow('write', { type: 'write' }, 16), keyRow('lease read', read('lease'), 16)],
       keyRow('write, over gRPC', { type: 'write', speakGrpc: 'both' }, 4),
       keyRow('95 % reads, 5 % writes', { type: 'mixed', writeShare: 0.05 }, 20),
-      keyRow('100 writes at once', { type: 'transaction', writes: 100 }, 2),
-      { ...putRow(1, 256, 16), name: 'half of the capacity', ofCapacity: 0.5 },
+      keyRow('100-write transaction', { type: 'transaction', writes: 100 }, 2),
+      { ...putRow(1, 256, 16), name: '50 % of capacity', ofCapacity: 0.5 },
     ],
   },
 } as const satisfies Readonly<Record<string, Suite>>;
 
 export type SuiteName = keyof typeof suites;
 export const suiteNames = Object.keys(suites) as SuiteName[];
-/** Those that are worth reading. */
+/** The suites that run when none is named. */
 export const usualSuites = suiteNames.filter(name => name !== 'smoke');

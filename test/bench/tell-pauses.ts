@@ -1,6 +1,6 @@
 import { monitorEventLoopDelay } from 'node:perf_hooks';
 
-/* `node --import` this: a server then writes for how many milliseconds it stood still. */
+/* Load this module with `node --import` to make a server log its event-loop stalls. */
 
 const resolutionMs = 1;
 const everyMs = 250;
@@ -11,6 +11,6 @@ all?.enable();
 const shown = (nanoseconds = 0): string => (nanoseconds / 1e6 - resolutionMs).toFixed(1);
 setInterval(() => {
   const usual = shown(all?.percentile(99));
-  process.stdout.write(`stood still for ${shown(newest?.max)} ms, and 99 % below ${usual} ms\n`);
+  process.stdout.write(`event loop stalled for ${shown(newest?.max)} ms, p99 ${usual} ms\n`);
   newest?.reset();
 }, everyMs).unref();

@@ -13,7 +13,7 @@ import type { WatchRow } from './suites.ts';
 
 const writesPerRun = 100;
 
-/** Watchers of the only key that is written: each must hear of every revision, once. */
+/** Watchers of the only key being written. Each must receive every revision exactly once. */
 class Audience {
   size = 0;
   readonly #url: string;
@@ -33,12 +33,12 @@ class Audience {
     const request = get(`${this.#url}/v1/watch?key=watched&from=${heard + 1}`, { agent: false });
     this.#owner.teardown(() => request.on('error', () => undefined).destroy());
     const [response] = (await once(request, 'response')) as [IncomingMessage];
-    if (response.statusCode !== 200) throw new Error(`a watch: ${response.statusCode}`);
+    if (response.statusCode !== 200) throw new Error(`watch failed with status ${response.statusCode}`);
     const parser = createParser({
       onEvent: ({ event, id }) => {
         if (event !== 'put') return;
         heard += 1;
-        if (Number(id) !== heard) this.#problem ??= `revision ${id} came in the place of ${heard}`;
+        if (Number(id) !== heard) this.#problem ??= `expected revision ${heard}, received ${id}`;
         this.#heardCount += 1;
         if (this.#heardCount === this.size) this.#events.emit('all');
       },
@@ -50,19 +50,19 @@ class Audience {
     this.size += 1;
   }
 
-  /** Resolves when all have heard of the next write, with that moment. */
+  /** Resolves with the time at which all watchers have received the next write. */
   async hearsNext(): Promise<number> {
     this.#revision += 1;
     this.#heardCount = 0;
     await once(this.#events, 'all', { signal: AbortSignal.timeout(patienceMs) }).catch(() => {
-      this.#problem ??= `${this.#heardCount} of ${this.size} have heard of ${this.#revision}`;
+      this.#problem ??= `only ${this.#heardCount} of ${this.size} watchers received revision ${this.#revision}`;
     });
     if (this.#problem !== undefined) throw new Error(this.#problem);
     return performance.now();
   }
 }
 
-/** The rows ascend: those who watch stay for the next one. */
+/** Runs the watch fan-out rows. Watchers carry over between rows, so counts must be ascending. */
 export async function runWatches(
   suite: string,
   rows: readonly WatchRow[],
@@ -75,14 +75,14 @@ export async function runWatches(
     const audience = new Audience(cluster.url, owner);
     const count = Math.max(2, Math.round(writesPerRun * bench.scale));
     for (const { name, watchers } of rows) {
-      // One more at least, whatever the scale.
+      // Add at least one watcher per row, even at a small scale.
       do await audience.add();
       while (audience.size < watchers * bench.scale);
       const runs: Figures[] = [];
       for (let run = 0; run <= bench.runs; run += 1)
         runs.push(await writeAll(cluster, audience, count));
       const command = `${audience.size} times GET /v1/watch, ${count} times PUT /v1/kv/watched`;
-      // The first one warms up.
+      // The first run is a warm-up.
       bench.done({ suite, row: name, side: 'gossip-raft', command, runs: runs.slice(1) });
     }
   } finally {
@@ -92,7 +92,7 @@ export async function runWatches(
 
 async function write(cluster: TestCluster): Promise<void> {
   const { status } = await cluster.send('PUT', '/v1/kv/watched', value);
-  if (status >= 300) throw new Error(`a write: ${status}`);
+  if (status >= 300) throw new Error(`write failed with status ${status}`);
 }
 
 async function writeAll(cluster: TestCluster, audience: Audience, count: number): Promise<Figures> {

@@ -9,9 +9,12 @@ import { chartOf, ratiosOf, rowsOf } from './report-plots.ts';
 import { type Suite, suites } from './suites.ts';
 
 const hasty =
-  'All of it was made smaller, to see that it works: these figures say nothing of how fast it is.';
+  'This run was scaled down as a smoke test. Its results do not indicate real performance.';
 
-/** `report.md` and its plots, `report.html` with them in it, and all figures as JSON and CSV. */
+/**
+ * Writes `report.md` with its plots, a self-contained `report.html`, and the results as JSON and
+ * CSV.
+ */
 export async function writeReport(
   folder: string,
   results: readonly Result[],
@@ -19,15 +22,15 @@ export async function writeReport(
 ): Promise<void> {
   mkdirSync(folder, { recursive: true });
   const machine = describeMachine();
-  const title = 'What gossip-raft does, and what it costs';
+  const title = 'gossip-raft benchmark report';
   const blocks: Block[] = [
     { type: 'heading', level: 1, text: title },
     {
       ...{ type: 'text' },
-      text: 'All servers on one machine, every acknowledged write on the disks of a majority. Figures are medians with their range over the runs, each of which is a burst of two seconds where nothing else is said. Costs are those of one request.',
+      text: 'All servers run on one machine, and every acknowledged write is on the disks of a majority. Values are medians, with the range over all runs in parentheses. Each run is a two-second burst unless stated otherwise. CPU, fsync, message and byte counts are per request.',
     },
     ...(scale < 1 ? [{ type: 'text', text: hasty } as const] : []),
-    { type: 'commands', title: 'How to run it again', lines: [command] },
+    { type: 'commands', title: 'How to reproduce', lines: [command] },
     { type: 'table', names: 2, rows: [['', ''], ...machine.map(([what, text]) => [what, text])] },
   ];
   for (const [name, suite] of Object.entries(suites) as [string, Suite][]) {
@@ -67,7 +70,7 @@ async function blocksOf(
     if (problem !== undefined) blocks.push({ type: 'text', text: `${row}, ${side}: ${problem}` });
   }
   const lines = results.map(({ row, side, command }) => `# ${row}, ${side}\n${command}`);
-  blocks.push({ type: 'commands', title: 'What has sent the requests', lines });
+  blocks.push({ type: 'commands', title: 'Load generator commands', lines });
   return blocks;
 }
 
@@ -75,7 +78,7 @@ function ratioTable(results: readonly Result[]): readonly (readonly string[])[] 
   const other = results.map(({ side }) => side).find(side => side !== results[0]?.side);
   const compared = ['rate', 'p50', 'p99', 'cpu'] as const;
   return [
-    [`times ${other}`, ...compared.map(name => figures[name].title.replace(/, [mµ]s$/, ''))],
+    [`ratio to ${other}`, ...compared.map(name => figures[name].title.replace(/, [mµ]s$/, ''))],
     ...rowsOf(results).map(row => [
       row,
       ...compared.map(name => {
@@ -86,7 +89,7 @@ function ratioTable(results: readonly Result[]): readonly (readonly string[])[] 
   ];
 }
 
-/** Columns of which nobody knows anything are left out. */
+/** Builds a results table, omitting columns that have no data. */
 function tableOf(
   names: readonly FigureName[],
   results: readonly Result[],

@@ -10,19 +10,19 @@ type KeysPage = {
 const pageLimit = 700;
 const keyCount = 20;
 
-/** An answer that no sound cluster gives. */
+/** A response that a correct cluster can never return. */
 export class WrongAnswer extends Error {
   override readonly name = 'WrongAnswer';
 }
 
-/** Everything that a cluster has said it holds, and whether it does. */
+/** Records acknowledged writes and verifies that the cluster still returns them. */
 export class Acknowledged {
   readonly #cluster: HostedCluster;
-  /** One text for each object, in their order. */
+  /** The JSON of each acknowledged journal entry, in order. */
   readonly #objects: string[] = [];
   readonly #keys = new Map<string, string>();
   #count = 0;
-  /** Why the last reading was not whole. */
+  /** The reason the last verification returned false. */
   problem = '';
 
   constructor(cluster: HostedCluster) {
@@ -33,7 +33,7 @@ export class Acknowledged {
     return this.#objects.length;
   }
 
-  /** Puts some objects and a key. A refusal is no answer to be judged: it is tried again. */
+  /** Appends `objectCount` journal entries and writes one key. Throws if a write fails. */
   async write(objectCount: number): Promise<void> {
     this.#count += 1;
     const text = 'x'.repeat(40);
@@ -54,7 +54,10 @@ export class Acknowledged {
     if (status >= 300) throw new Error(`${method} ${path}: ${status} ${text}`);
   }
 
-  /** Does the server (or whoever leads) hold all of it? Throws when it says something else. */
+  /**
+   * Returns whether `server` (by default, the leader) can serve all acknowledged writes yet. Throws
+   * if it returns wrong data.
+   */
   async isReadAt(server?: string): Promise<boolean> {
     return (await this.#areObjectsRead(server)) && (await this.#areKeysRead(server));
   }
@@ -71,13 +74,13 @@ export class Acknowledged {
         const wanted = this.#objects[next + place - 1];
         if (seq === next + place && JSON.stringify(data) === wanted) continue;
         throw new WrongAnswer(
-          `${path}: ${JSON.stringify({ seq, data })} in place of ${next + place}`,
+          `${path}: expected entry ${next + place}, got ${JSON.stringify({ seq, data })}`,
         );
       }
       next += entries.length;
       if (entries.length > 0) continue;
-      const problem = `${path}: there is no object any more`;
-      // A server may be behind; the cluster may not.
+      const problem = `${path}: acknowledged entries are missing`;
+      // A single server may lag, but a read through the leader must be complete.
       if (server === undefined) throw new WrongAnswer(problem);
       return this.#isNot(problem);
     }
