@@ -5,36 +5,36 @@ import { keysIn } from '../machines/runtime/snapshot-records.ts';
 import { type ArchivedBatch, batchOf, headerOf } from './journal-batch.ts';
 
 /*
- * What a backup consists of, on its way and in its file: records of the state and batches of posted
- * objects, in pieces that fit into any message. Whoever sends them and whoever takes them count
- * alike and compare: a backup is whole, or it is none.
+ * Backup items, as streamed over the network and stored in a backup file. An item is a state record
+ * or a journal batch, split into chunks that fit in a message. Sender and receiver compute the same
+ * totals and compare them, so an incomplete backup is always detected.
  */
 
 export type BackupPart =
   | {
       readonly type: 'record';
       readonly bytes: Uint8Array;
-      /** How many keys of the store are in it. */
+      /** Number of key-value store keys in the record. */
       readonly keys: number;
     }
   | { readonly type: 'batch'; readonly batch: ArchivedBatch };
 
-/** A part of an item's bytes. */
+/** A contiguous range of one item's bytes. */
 export type BackupPiece = {
   readonly kind: BackupPart['type'];
-  /** Counts the items of a stream or file from 0. */
+  /** Zero-based index of the item in the stream or file. */
   readonly item: number;
   readonly offset: number;
-  /** Of the whole item. */
+  /** Size of the entire item, not of this chunk. */
   readonly sizeBytes: number;
   readonly data: Uint8Array;
 };
 
 export const itemPieceMaxBytes = 256 * 1024;
-/** More than any text of the program's own can have: what claims more is damaged. */
+/** Larger than any item a server can produce, so a larger declared size means corruption. */
 const itemMaxBytes = 1024 * mebibyte;
 
-/** Parts that do not follow each other, or are not as many as was said. */
+/** Thrown when backup items are out of order or do not match the declared totals. */
 export class BrokenBackup extends Error {
   override readonly name = 'BrokenBackup';
 }
@@ -60,7 +60,7 @@ export function* piecesOf(part: BackupPart, item: number): Generator<BackupPiece
   } while (offset < sizeBytes);
 }
 
-/** Puts pieces together. Throws a BrokenBackup when one does not follow the one before. */
+/** Reassembles items from chunks. Throws a CorruptBackupError if a chunk is out of order. */
 export class PieceJoiner {
   #itemCount = 0;
   #kind: BackupPart['type'] | undefined;
@@ -68,7 +68,7 @@ export class PieceJoiner {
   #found: Uint8Array[] = [];
   #foundBytes = 0;
 
-  /** The part that is whole with this piece. */
+  /** Returns the item if this chunk completes it. */
   add({ kind, item, offset, sizeBytes, data }: BackupPiece): BackupPart | undefined {
     if (offset === 0) this.#sizeBytes = sizeBytes;
     const isNext =
@@ -81,7 +81,7 @@ export class PieceJoiner {
       (data.length > 0 || sizeBytes === 0);
     if (!isNext) {
       const wanted = `byte ${this.#foundBytes} of item ${this.#itemCount}`;
-      throw new BrokenBackup(`byte ${offset} of item ${item} comes in the place of ${wanted}`);
+      throw new BrokenBackup(`expected ${wanted}, but found byte ${offset} of item ${item}`);
     }
     this.#kind = kind;
     this.#found.push(data);
@@ -94,7 +94,7 @@ export class PieceJoiner {
     return partOf(kind, bytes);
   }
 
-  /** Between two items: nothing of one is missing. */
+  /** True when no item is partially assembled. */
   get isIdle(): boolean {
     return this.#foundBytes === 0;
   }
@@ -106,14 +106,14 @@ export type BackupTotals = {
   readonly batches: number;
   readonly objects: number;
   readonly bytes: number;
-  /** Of the objects; 0 when there is none. */
+  /** Sequence number of the first journal entry, or 0 if there are none. */
   readonly firstSeq: number;
   readonly lastSeq: number;
-  /** Of the bytes of all items, one after the other. */
+  /** CRC-32 of the concatenated bytes of all items. */
   readonly checksum: number;
 };
 
-/** Counts parts. Throws a BrokenBackup for a batch that does not follow the one before. */
+/** Accumulates backup totals. Throws a CorruptBackupError if journal batches are not contiguous. */
 export class BackupCount {
   #totals: BackupTotals = {
     records: 0,
@@ -147,7 +147,7 @@ export class BackupCount {
   #addBatch({ firstSeq, count }: ArchivedBatch): void {
     const { batches, objects, firstSeq: first, lastSeq } = this.#totals;
     if (batches > 0 && firstSeq !== lastSeq + 1) {
-      throw new BrokenBackup(`object ${firstSeq} comes in the place of ${lastSeq + 1}`);
+      throw new BrokenBackup(`expected journal entry ${lastSeq + 1}, but found ${firstSeq}`);
     }
     this.#totals = {
       ...this.#totals,
@@ -159,25 +159,25 @@ export class BackupCount {
   }
 }
 
-/** Throws a BrokenBackup that names the first number that differs. */
+/** Throws a CorruptBackupError that names the first total that differs. */
 export function demandSame(found: BackupTotals, said: BackupTotals): void {
   for (const name of Object.keys(found) as (keyof BackupTotals)[]) {
     if (found[name] === said[name]) continue;
-    throw new BrokenBackup(`it was to have ${name} ${said[name]}, and has ${found[name]}`);
+    throw new BrokenBackup(`expected ${name} to be ${said[name]}, but found ${found[name]}`);
   }
 }
 
-/** Throws a BrokenBackup when keys or objects are missing that the beginning has announced. */
+/** Throws a CorruptBackupError unless the keys and journal entries match the backup header. */
 export function demandWhole(
   { keys, batches, firstSeq, lastSeq }: BackupTotals,
   announced: { readonly keys: number; readonly firstSeq: number; readonly lastSeq: number },
 ): void {
   if (keys !== announced.keys) {
-    throw new BrokenBackup(`it was to have ${announced.keys} keys, and has ${keys}`);
+    throw new BrokenBackup(`expected ${announced.keys} keys, but found ${keys}`);
   }
   if (announced.lastSeq < announced.firstSeq && batches === 0) return;
   if (batches > 0 && firstSeq === announced.firstSeq && lastSeq === announced.lastSeq) return;
   const found = batches === 0 ? 'none' : `${firstSeq} to ${lastSeq}`;
   const wanted = `${announced.firstSeq} to ${announced.lastSeq}`;
-  throw new BrokenBackup(`it was to have the objects ${wanted}, and has ${found}`);
+  throw new BrokenBackup(`expected journal entries ${wanted}, but found ${found}`);
 }

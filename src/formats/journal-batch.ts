@@ -1,8 +1,8 @@
 const batchHeaderBytes = 40;
 
-/** Objects that were posted together, as a JSON array. */
+/** Journal entries that were appended together. `data` holds them as a JSON array. */
 export type ArchivedBatch = {
-  /** Of the log entry. */
+  /** Index of the Raft log entry that carried the batch. */
   readonly index: number;
   readonly term: number;
   readonly wallMs: number;
@@ -11,7 +11,7 @@ export type ArchivedBatch = {
   readonly data: Uint8Array;
 };
 
-/** What stands before the data of a batch in a file. */
+/** Encodes the fixed-size header that precedes a batch's data in a file. */
 export function headerOf({ index, term, wallMs, firstSeq, count }: ArchivedBatch): Buffer {
   const header = Buffer.allocUnsafe(batchHeaderBytes);
   header.writeDoubleLE(index, 0);

@@ -16,76 +16,80 @@ export type Report = {
   readonly message: string;
 };
 
-/** The way to the cluster: an agent knows no other. */
+/** The agent's only interface to the cluster. */
 export type AgentDoor = {
   /**
-   * What this node is to run; undefined when its server does not say. It shows whatever was told or
-   * heard here before: a server that was just started may have a state of long ago.
+   * Returns the instances assigned to this node, or undefined if the local server does not respond.
+   * The result must reflect every earlier read and write through this backend, because a server
+   * that has just restarted may have very stale state.
    */
   duties(): Promise<Duties | undefined>;
-  /** A number from the log that is greater than the epoch of all that was placed before. */
+  /** Registers the agent. Returns an epoch greater than that of every instance placed so far. */
   begin(): Promise<number>;
-  /** Resolves once the log has it, or it was given up. */
+  /**
+   * Reports an instance's state. Settles once the report is committed or the attempt has failed.
+   */
   report(report: Report): Promise<void>;
-  /** Nothing runs here any more, says the agent that has begun with this number: others may. */
+  /** Reports that the agent registered at `epoch` has stopped all instances, so they can move. */
   leave(epoch: number): Promise<void>;
 };
 
-/** What an agent leaves to the next one of its node. */
+/** State that an agent persists for its successor on the same node. */
 export type AgentMemory = {
-  /** Of the machine: its clock begins anew with each. */
+  /** The machine's boot ID. The monotonic clock restarts with each boot. */
   readonly boot: string;
-  /** Until when services may run, by that clock. */
+  /** Monotonic time until which services may run. */
   readonly leaseEndsAtMs: number;
-  /** Starts that go on behind that. */
+  /** Keys of the tasks that may keep running after the lease expires. */
   readonly overlapping: readonly string[];
 };
 
 export type AgentOptions = {
   readonly door: AgentDoor;
-  /** By name. */
+  /** Drivers by name. */
   readonly drivers: ReadonlyMap<string, Driver>;
-  /** In milliseconds, of a clock that never goes back. */
+  /** Returns monotonic time in milliseconds. */
   readonly now: () => number;
-  /** Runs once; the function that it returns calls it off. */
+  /** Starts a one-shot timer and returns a function that cancels it. */
   readonly after: (delayMs: number, run: () => void) => () => void;
-  /** Tells one start of the machine from the next. */
+  /** The machine's current boot ID. */
   readonly boot: string;
-  /** Of the agent before; undefined: there was none. */
+  /** State saved by the previous agent, if there was one. */
   readonly memory: AgentMemory | undefined;
-  /** For the next agent. */
+  /** Persists state for the next agent. */
   readonly keepMemory: (memory: AgentMemory) => void;
 };
 
 const beatMs = 500;
-/** What has been started shows in the load of the machine after a while. */
+/** Time until a newly started instance is reflected in the machine's load. */
 const loadDelayMs = 2000;
-/** Services have a time of grace of their own; whoever ends the agent has less. */
+/** Caps each shutdown phase, even if a service has a longer stop grace period. */
 const closeMaxMs = 15_000;
 const closePollMs = 50;
 const beginMaxMs = 5000;
 const lastWordMs = 1000;
-/** What is started with less than this left of the lease may come too late. */
+/** With less lease time left than this, a start might finish after the lease has expired. */
 const leaseMinMs = 500;
 const toEnd: readonly InstanceState[] = ['stopping', 'overdue'];
 
 /**
- * Makes what runs on its node match what the log says, again and again: what should run and does
- * not is started, what runs and should not is ended. It does not matter what has happened before.
+ * Continuously reconciles the instances running on a node with the replicated desired state: starts
+ * missing instances and stops unassigned ones, regardless of what happened earlier.
  *
- * Without news from its server it ends everything when its lease is over, for then the log may give
- * it to others. List and lease are of one moment: see `NodeLease`.
+ * If the agent cannot renew its lease with the local server, it kills its instances when the lease
+ * expires, because the cluster may then place them elsewhere. The assignments and the lease are
+ * read atomically; see `NodeLease`.
  */
 export class Agent {
   readonly #options: AgentOptions;
   readonly #tasks = new Map<string, Task>();
-  /** They have not told yet what runs: as long as there is one, nothing is taken for gone. */
+  /** Drivers that have not yet listed their running instances, so none can be reported missing. */
   readonly #silent: Set<Driver>;
-  /** Reports that are on their way. */
+  /** Keys of the reports in flight. */
   readonly #telling = new Set<string>();
   /**
-   * What was placed up to here is not started any more: the agent before may have done so, and told
-   * the log of its end with a word that is still on its way.
+   * Instances placed at or before this epoch are never started. The previous agent may already have
+   * run them, and its report that they ended may still be in flight.
    */
   #floorEpoch = Number.POSITIVE_INFINITY;
   #duties: readonly Duty[] = [];
@@ -98,37 +102,38 @@ export class Agent {
   constructor(options: AgentOptions) {
     this.#options = options;
     const { boot, memory, now } = options;
-    // A lease of ten days of uptime would hold for ten days after the next start of the machine.
+    // Monotonic time restarts at boot: a lease saved at ten days of uptime would last ten more
+    // days.
     const isOfThisBoot = memory?.boot === boot;
     this.#memory = isOfThisBoot ? memory : { boot, leaseEndsAtMs: now(), overlapping: [] };
     this.#silent = new Set(options.drivers.values());
   }
 
-  /** The load of the machine shows the starts up to this one. */
+  /** The highest epoch whose instance is already reflected in the machine's load. */
   get shownEpoch(): number {
     const shownAtMs = this.#options.now() - loadDelayMs;
     const shown = [...this.#tasks.values()].filter(({ beganAtMs }) => beganAtMs <= shownAtMs);
     return Math.max(0, ...shown.map(({ epoch }) => epoch));
   }
 
-  /** All that runs, or is about to. */
+  /** IDs of the instances that are starting or running. */
   get instances(): string[] {
     return [...this.#tasks.values()].filter(({ isAlive }) => isAlive).map(one => one.instance);
   }
 
-  /** On which they listen. */
+  /** The addresses on which this node's instances listen. */
   get addresses(): string[] {
     return [...this.#tasks.values()].flatMap(task => task.addresses.map(one => one.address));
   }
 
-  /** Without news it may run nothing. */
+  /** True once the lease has expired. Nothing may be started until it is renewed. */
   get isOverdue(): boolean {
     return this.#options.now() >= this.#memory.leaseEndsAtMs;
   }
 
   async start(): Promise<void> {
     this.#watchLease();
-    // One that is slow must not keep the others waiting: their leases go on.
+    // Query the drivers concurrently: the lease keeps running down while a slow driver responds.
     for (const driver of this.#silent) this.#adoptFrom(driver).catch(() => undefined);
     this.#begin();
     await this.#goOn();
@@ -158,7 +163,7 @@ export class Agent {
     );
   }
 
-  /** All that runs here is known. */
+  /** True once every driver has listed its running instances. */
   get hasFoundAll(): boolean {
     return this.#silent.size === 0;
   }
@@ -172,32 +177,34 @@ export class Agent {
     return this.#floorEpoch !== Number.POSITIVE_INFINITY;
   }
 
-  /** What is placed here from now on, it starts; what was before, it gives up. */
+  /**
+   * True while the agent accepts new placements. It gives up instances placed before it registered.
+   */
   get isOpen(): boolean {
     return this.#hasBegun && !this.#isClosing;
   }
 
-  /** Something runs, or may run where nobody has answered yet: it has to be ended in time. */
+  /** True if an instance is running, or might be running under a driver that has not responded. */
   get isBusy(): boolean {
     return !this.hasFoundAll || this.instances.length > 0;
   }
 
-  /** Ends all that runs, and tells the log, so that it can go elsewhere at once. */
+  /** Stops all instances and notifies the cluster, so they can be placed elsewhere immediately. */
   async close(wait: (ms: number) => Promise<unknown>): Promise<void> {
     this.#isClosing = true;
-    // So that nothing is given to it in the meantime.
+    // This query carries the agent's closing status, which stops further placements on this node.
     this.#options.door.duties().catch(() => undefined);
     for (const task of this.#tasks.values()) task.giveUp('stop');
     const within = async (ms: number, isDone: () => boolean): Promise<void> => {
       const endsAtMs = this.#options.now() + ms;
       while (!isDone() && this.#options.now() < endsAtMs) await wait(closePollMs);
     };
-    // A driver that has not told yet what runs may be slow.
+    // Also wait for slow drivers that have not yet listed their instances.
     await within(closeMaxMs, () => !this.isBusy);
-    // Nobody would be there to end it, when others have its place.
+    // Kill the rest: no agent will be here to stop them when their replacements start.
     for (const task of this.#tasks.values()) if (task.isAlive) task.kill();
     await within(closeMaxMs, () => this.instances.length === 0);
-    // One that was started only to end what its predecessor has left may not have come so far.
+    // An agent started only to clean up after its predecessor may not have registered yet.
     await within(beginMaxMs, () => this.#hasBegun);
     let isTold = this.isBusy || !this.#hasBegun;
     const leave = async (): Promise<void> => this.#options.door.leave(this.#floorEpoch);
@@ -207,18 +214,18 @@ export class Agent {
       };
       leave().then(told, told);
     }
-    // All servers may be stopping, and nobody be there to hear it.
+    // Wait only briefly, because the entire cluster may be shutting down.
     await within(lastWordMs, () => isTold && this.#telling.size === 0);
     this.stop();
   }
 
-  /** What runs goes on, for the next agent. */
+  /** Stops the agent but leaves its instances running for the next agent to adopt. */
   stop(): void {
     this.#isStopped = true;
     for (const callOff of this.#callOffs) callOff();
   }
 
-  /** Something has changed: looks at once. */
+  /** Polls for assignments immediately instead of waiting for the next interval. */
   wake(): void {
     if (!this.#isStopped) this.#beat().catch(() => undefined);
   }
@@ -239,11 +246,11 @@ export class Agent {
   }
 
   async #beat(): Promise<void> {
-    // Two answers must not overtake each other.
+    // Allow one poll at a time, so responses cannot arrive out of order.
     if (this.#isBeating) return;
     this.#isBeating = true;
     const askedAtMs = this.#options.now();
-    // Before it has begun, the list may be of long ago: what runs would be ended for nothing.
+    // A list requested before registration may be stale and would stop instances needlessly.
     const hasBegun = this.#hasBegun;
     const told = await this.#options.door.duties().catch(() => undefined);
     this.#isBeating = false;
@@ -259,11 +266,12 @@ export class Agent {
     try {
       this.#options.keepMemory(this.#memory);
     } catch {
-      // A full disk, say. The next agent would end too soon what runs, and never too late.
+      // A failed save (a full disk, for example) is safe: the next agent sees an earlier lease
+      // expiry, so it kills instances too early but never too late.
     }
   }
 
-  /** Ends everything when the lease does. */
+  /** Kills the instances when the lease expires. */
   #watchLease(): void {
     const leftMs = this.#memory.leaseEndsAtMs - this.#options.now();
     this.#endOverdue();
@@ -294,14 +302,14 @@ export class Agent {
     if (task === undefined) {
       const isNew = state === 'starting' && epoch > this.#floorEpoch && !this.#isClosing;
       if (isNew && duty.run !== undefined) this.#start(duty, duty.run);
-      // Nothing of it runs here: it has ended while nobody looked, or was never begun.
+      // The instance is not running here: it exited while no agent was watching, or never started.
       else if (this.#hasFoundAllOf(duty.driver))
         this.#tell(duty, {
           state: 'ended',
           isSuccess: false,
           isGivenUp: state === 'starting',
           addresses: [],
-          message: 'it was gone',
+          message: 'not running',
         });
       return;
     }
@@ -325,7 +333,7 @@ export class Agent {
     task.start(driver, work).catch(() => undefined);
   }
 
-  /** Of what still runs. */
+  /** Keys of the live tasks that may outlast the lease. */
   get #overlapping(): readonly string[] {
     return [...this.#tasks].flatMap(([key, one]) => (one.mayOverlap && one.isAlive ? key : []));
   }
@@ -337,7 +345,7 @@ export class Agent {
     return task;
   }
 
-  /** The log hears of it at once; should that be lost, again with the next beat. */
+  /** Reports a state change immediately. The next poll resends the report if it is lost. */
   #changed(task: Task): void {
     const duty = this.#duties.find(
       ({ instance: { id, epoch } }) => id === task.instance && epoch === task.epoch,

@@ -1,25 +1,24 @@
 import type { InstanceState } from '../../machines/services/instance.ts';
 import type { Driver, End, Running, Start, Work } from '../spec/driver.ts';
 
-/** What can be told of a task. */
 export type TaskState = 'starting' | 'running' | 'healthy' | 'unhealthy' | 'ended';
 
-/** One start of an instance here, from the wish to its end. */
+/** One run of an instance on this node, from the start request until it exits. */
 export class Task implements Start {
   readonly instance: string;
   readonly epoch: number;
-  /** It runs on where nobody is heard. */
+  /** Whether the task keeps running after the node's lease expires (`x-fence: keep`). */
   readonly mayOverlap: boolean;
   readonly beganAtMs: number;
   state: TaskState = 'starting';
   isSuccess = false;
-  /** It was ended because its node goes, or was not heard: no fault of its own. */
+  /** Set if the task was stopped by node shutdown or lease expiry, which is not a task failure. */
   isGivenUp = false;
   #isKilled = false;
   message = '';
   readonly #changed: (task: Task) => void;
   #running: Running | undefined;
-  /** It was told to end, maybe before it ran. */
+  /** Aborted when the task is asked to stop, which may happen while it is still starting. */
   readonly #unwanted = new AbortController();
 
   constructor(
@@ -44,14 +43,14 @@ export class Task implements Start {
 
   async start(driver: Driver | undefined, work: Work): Promise<void> {
     try {
-      if (driver === undefined) throw new Error('this server has no driver for it any more');
+      if (driver === undefined) throw new Error('the driver is no longer available on this server');
       this.adopt(await driver.start(work, this.#unwanted.signal));
     } catch (error) {
       this.#end({ isSuccess: false, message: (error as Error).message });
     }
   }
 
-  /** It runs, whoever has started it. */
+  /** Tracks a running instance, whether this agent or an earlier one started it. */
   adopt(running: Running): void {
     this.#running = running;
     if (this.#unwanted.signal.aborted) running.kill();
@@ -62,13 +61,13 @@ export class Task implements Start {
     );
   }
 
-  /** Once: a second signal would cut its time of grace short. */
+  /** Sends the stop signal at most once, since a second signal could cut the grace period short. */
   stop(): void {
     if (!this.#unwanted.signal.aborted) this.#running?.stop();
     this.#abort();
   }
 
-  /** Once it runs, once: drivers see to the rest. */
+  /** Kills the instance at most once. The driver is responsible for retrying. */
   kill(): void {
     this.#abort();
     if (this.#running === undefined || this.#isKilled) return;
@@ -76,21 +75,21 @@ export class Task implements Start {
     this.#running.kill();
   }
 
-  /** It is to end, here: others may begin it then. */
+  /** Ends the task and marks it as given up, so that another node may run the instance. */
   giveUp(how: 'stop' | 'kill'): void {
     this.isGivenUp ||= this.isAlive;
     this[how]();
   }
 
   #abort(): void {
-    this.#unwanted.abort(new Error('it was told to end before it ran'));
+    this.#unwanted.abort(new Error('instance stopped before starting'));
   }
 
-  /** Looks whether it is well. */
+  /** Runs the health check and updates the task's state. */
   async check(): Promise<void> {
     if (this.#running === undefined) return;
     const problem = await this.#running.check().catch((error: Error) => error.message);
-    // Once it is told to end, it need not answer any more.
+    // A task that is stopping is expected to fail its health check.
     if (problem === undefined || !this.isAlive || this.#unwanted.signal.aborted) return;
     this.message = problem;
     this.#become(problem === '' ? 'healthy' : 'unhealthy');
@@ -111,10 +110,10 @@ export class Task implements Start {
 
 const ending: readonly InstanceState[] = ['draining', 'stopping', 'overdue'];
 
-/** Whether the log knows as much of the task as there is to tell. */
+/** Returns true if the replicated state already reflects the task's state, so no report is due. */
 export const isKnownAs = (state: TaskState, known: InstanceState): boolean =>
   state === 'starting' ||
   state === known ||
   (state === 'running' && known !== 'starting') ||
-  // How it is until then is nobody's business any more.
+  // The health of a terminating instance is irrelevant; only its exit is reported.
   (state !== 'ended' && ending.includes(known));

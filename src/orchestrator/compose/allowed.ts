@@ -3,18 +3,18 @@ import type { ComposeDocument } from './document-keys.ts';
 import type { NamedService } from './groups.ts';
 import type { Refuse } from './references.ts';
 
-/** What the configuration of the servers names. */
+/** The commands, images and mount paths that the server configuration allows. */
 export type Allowance = {
   readonly commands: readonly string[];
   readonly images: readonly string[];
   readonly mounts: readonly string[];
 };
-/** A program, an image or a path that a document uses, and where it says so. */
+/** A command, image or host path, with its location in the compose file. */
 type Use = { readonly path: readonly PropertyKey[]; readonly name: string | undefined };
 
 /**
- * Refuses what no server would start. They look again, each at its own configuration and disk: this
- * is to tell people at once.
+ * Rejects commands, images and mounts that are not allowed. This only gives the user early
+ * feedback: each server checks again against its own configuration and file system.
  */
 export function checkAllowed(document: ComposeDocument, allow: Allowance, refuse: Refuse): void {
   const services = Object.entries(document.services);
@@ -26,7 +26,7 @@ export function checkAllowed(document: ComposeDocument, allow: Allowance, refuse
     const other = uses.find(({ name }) => name !== undefined && !isAllowed(name, allow[kind]));
     if (other === undefined) return;
     const known = allow[kind].slice(0, 10).join(', ') || 'none';
-    const what = `is ${other.name}, which the rule "allowed ${kind}" refuses: the servers allow `;
+    const what = `is ${other.name}, which violates the rule "allowed ${kind}": the servers allow `;
     refuse(other.path, `${what}${known}`);
   };
   if (document.ServiceType === 'Process') {

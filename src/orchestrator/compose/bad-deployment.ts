@@ -1,7 +1,7 @@
-/** A document that cannot be deployed, whoever has sent it; the message is one sentence. */
+/** Thrown for a compose file that cannot be deployed. The message is a single line. */
 export class BadDeployment extends Error {
   override readonly name = 'BadDeployment';
-  /** It cannot be read at all; is too large; or says what cannot be done. */
+  /** Whether the file cannot be parsed, exceeds a size limit, or fails validation. */
   readonly is: 'unreadable' | 'tooLarge' | 'wrong';
   readonly hint: string;
 

@@ -3,7 +3,7 @@ import { z } from 'zod';
 const wordPattern = /(?:[^\s"'\\]|\\.|"(?:[^"\\]|\\.)*"|'[^']*')+/gs;
 const partPattern = /\\(.)|"((?:[^"\\]|\\.)*)"|'([^']*)'/gs;
 
-/** The words of a line as a shell would split it; undefined when a quote is not closed. */
+/** Splits a command line using shell quoting rules. Returns undefined for an unclosed quote. */
 function wordsIn(line: string): readonly string[] | undefined {
   if (line.replaceAll(wordPattern, '').trim() !== '') return undefined;
   return (line.match(wordPattern) ?? []).map(word =>
@@ -15,15 +15,15 @@ function wordsIn(line: string): readonly string[] | undefined {
   );
 }
 
-const error = 'expected the program and its arguments, ["node", "server.js"]';
-const word = z.string({ error: 'expected a text' }).refine(text => !text.includes('\0'), {
-  error: 'expected a text without zero bytes',
+const error = 'expected the program and its arguments, such as ["node", "server.js"]';
+const word = z.string({ error: 'expected a string' }).refine(text => !text.includes('\0'), {
+  error: 'expected a string without NUL characters',
 });
 
-/** A program and its arguments, as a list or as one line. No shell ever reads them. */
+/** A program and its arguments, as a list or a single string. They are never passed to a shell. */
 export const commandWords = z
   .preprocess(
     value => (typeof value === 'string' ? (wordsIn(value) ?? value) : value),
-    z.array(word, { error: `${error}, or one line in which every quote is closed` }).max(10_000),
+    z.array(word, { error: `${error}, or a string in which every quote is closed` }).max(10_000),
   )
   .refine(words => words[0] !== undefined && words[0] !== '', { error });

@@ -9,7 +9,7 @@ import {
 import { ignored, keys, supported } from './keys.ts';
 import { cpus, memory } from './quantities.ts';
 
-/* What stands below `deploy`. */
+/* Schemas for the keys under a service's `deploy` section. */
 
 const constraintPattern = /^([\w.-]+)\s*(==|!=)\s*(.+)$/;
 const constraintError = 'expected a comparison such as "node.labels.disk == fast"';
@@ -28,11 +28,11 @@ const constraint = z
   })
   .refine(({ label, value }) => [label, value].every(isName), { error: constraintError });
 
-export const replicas = whole('a whole number', 0, replicasMax);
+export const replicas = whole('an integer', 0, replicasMax);
 
-const steps = 'one instance is replaced after the other';
+const steps = 'instances are always replaced one at a time';
 const onFailure = 'with `start-first`, the old instance stays when the new one fails';
-const backoff = 'it waits 1 s, 2 s, up to a minute';
+const backoff = 'the restart delay doubles from 1 s up to one minute';
 
 export const deployKeys = keys({
   mode: supported(
@@ -46,10 +46,10 @@ export const deployKeys = keys({
         keys({
           cpus: supported(cpus.optional()),
           memory: supported(memory.optional()),
-          pids: ignored('only processors and memory are limited'),
+          pids: ignored('only CPU and memory limits are supported'),
         }).optional(),
       ),
-      reservations: ignored('what a service may take is kept free for it'),
+      reservations: ignored('the limits are also used as reservations'),
     }).optional(),
   ),
   placement: supported(
@@ -61,8 +61,8 @@ export const deployKeys = keys({
           .default([]),
         'labels, `node.id`; `==` and `!=`',
       ),
-      preferences: ignored('instances spread by themselves'),
-      max_replicas_per_node: ignored('instances spread by themselves'),
+      preferences: ignored('instances are spread across nodes automatically'),
+      max_replicas_per_node: ignored('instances are spread across nodes automatically'),
     }).optional(),
   ),
   update_config: supported(
@@ -73,12 +73,12 @@ export const deployKeys = keys({
             error: 'expected "start-first" or "stop-first"',
           })
           .optional(),
-        '`stop-first` for volumes, writable folders and what runs once, unless it says otherwise',
+        'defaults to `stop-first` with volumes, writable bind mounts and one-off services',
       ),
       parallelism: ignored(steps),
       delay: ignored(steps),
       failure_action: ignored(onFailure),
-      monitor: ignored('the old instance stays until the new one is well'),
+      monitor: ignored('the old instance stays until the new one is healthy'),
       max_failure_ratio: ignored(onFailure),
     }).optional(),
   ),
@@ -92,11 +92,11 @@ export const deployKeys = keys({
           .optional(),
       ),
       delay: ignored(backoff),
-      max_attempts: ignored('it is tried again and again'),
+      max_attempts: ignored('restarts are unlimited'),
       window: ignored(backoff),
     }).optional(),
   ),
   rollback_config: ignored(steps),
-  labels: ignored('they are of no use to a service'),
-  endpoint_mode: ignored('every server passes published ports on'),
+  labels: ignored('deploy labels are not used'),
+  endpoint_mode: ignored('every server proxies published ports'),
 });

@@ -5,13 +5,13 @@ import { ignored, keys, refused, supported } from './keys.ts';
 import { listed, named } from './names.ts';
 import { serviceKeys } from './service-keys.ts';
 
-const ownMaking = 'it is as the engine makes it';
+const ownMaking = "the container engine's defaults apply";
 const volumeKeys = keys({
   driver: supported(z.literal('local', { error: 'expected "local"' }).optional(), 'only `local`'),
   driver_opts: refused('own namespaces'),
   external: refused('whole document'),
   labels: ignored(ownMaking),
-  name: ignored('each deployment has volumes of its own'),
+  name: ignored('volume names are generated per deployment'),
 });
 
 const networkKeys = keys({
@@ -21,32 +21,32 @@ const networkKeys = keys({
   ),
   driver_opts: refused('own namespaces'),
   external: refused('whole document'),
-  internal: ignored('services reach what their server reaches'),
-  attachable: ignored('only services of the document are in it'),
+  internal: ignored('services have the same network access as their server'),
+  attachable: ignored('only services in this file can join the network'),
   enable_ipv4: ignored(ownMaking),
   enable_ipv6: ignored(ownMaking),
   ipam: ignored(ownMaking),
   labels: ignored(ownMaking),
-  name: ignored('each deployment has networks of its own'),
+  name: ignored('network names are generated per deployment'),
 });
 
 const fileKeys = keys({
-  file: supported(absolutePath, 'an allowed path of the servers'),
+  file: supported(absolutePath, 'an allowed path on the servers'),
   environment: refused('whole document'),
   external: refused('whole document'),
   content: refused('whole document'),
   template_driver: refused('whole document'),
-  labels: ignored('it is a file'),
-  name: ignored('it is a file'),
+  labels: ignored('secrets and configs are mounted as plain files'),
+  name: ignored('secrets and configs are mounted as plain files'),
 });
 
 export const documentKeys = keys({
-  name: supported(composeName.optional(), 'of the deployment'),
+  name: supported(composeName.optional(), 'the deployment name'),
   ServiceType: supported(
     z.enum(['Docker', 'Process', 'Kubernetes', 'Mock'], {
       error: 'expected "Docker", "Process", "Kubernetes" or "Mock"',
     }),
-    'what runs it: `Docker`, `Process` or `Kubernetes`; `Mock` only says that it does',
+    'the driver: `Docker`, `Process`, `Kubernetes` or `Mock` (runs nothing)',
   ),
   services: supported(
     named(serviceKeys, 'expected an object of services')
@@ -63,9 +63,9 @@ export const documentKeys = keys({
   configs: supported(listed('configs', fileKeys).default({})),
   'x-split': supported(
     z.literal('service', { error: 'expected "service"' }).optional(),
-    '`service`: each service goes its own way',
+    '`service`: places each service independently',
   ),
-  version: ignored('there is only one'),
+  version: ignored('the Compose format is no longer versioned'),
   include: refused('whole document'),
 });
 export type ComposeDocument = z.output<typeof documentKeys>;

@@ -17,32 +17,32 @@ import { BadDeployment } from './bad-deployment.ts';
 import { filledIn } from './variables.ts';
 
 /*
- * The text of a deployment as plain data. Whoever sends it may mean harm: what would take long, or
- * more memory than there is, is turned away before the library reads it.
+ * Parses a compose file into plain data. The input is untrusted, so anything that would take
+ * excessive time or memory is rejected before the YAML library builds the document.
  */
 
 type Path = readonly PropertyKey[];
 export type TextOfDeployment = {
   readonly value: unknown;
-  /** Such as `line 3, column 5: `, as far as the path leads. */
+  /** Formats the position of `path`, or of its nearest ancestor, as `line 3, column 5: `. */
   readonly placeOf: (path: Path) => string;
 };
 
-/** Words, signs and blanks: the library takes 10 µs for each, and everybody waits for it. */
+/** Limit on lexer tokens, including whitespace. Each blocks the event loop for about 10 µs. */
 const lexemesMax = 50_000;
-/** The library calls itself for each level, until there is no room for that. */
+/** The YAML library recurses once per nesting level and would overflow the stack. */
 const levelsMax = 50;
 const aliasesMax = 100;
-/** With what aliases repeat. */
+/** Limit on the number of values after aliases are expanded. */
 const valuesMax = 50_000;
-/** In objects of programs it stands for something else. */
+/** Rejected as a key to prevent prototype pollution. */
 const misleadingKey = '__proto__';
 
-const hint = 'Correct the document; docs/services.md shows every key.';
+const hint = 'Fix the compose file; docs/reference/compose.md lists every key.';
 const unreadable = (message: string): BadDeployment =>
   new BadDeployment('unreadable', message, hint);
 
-/** Reads YAML, of which JSON is a part. Throws a BadDeployment. */
+/** Parses YAML or JSON. Throws a BadDeployment if the text is invalid or too large. */
 export function readDocument(text: string): TextOfDeployment {
   const at = (offset: number): string => {
     const { line, column } = placeAt(text, offset);
@@ -59,18 +59,18 @@ function parse(text: string, at: (offset: number) => string): Document {
   const composer = new Composer({
     schema: 'core',
     merge: true,
-    // Each key would be compared with all others; we look at them ourselves.
+    // The library's duplicate check takes quadratic time, so `checkMapKeys` does it instead.
     uniqueKeys: false,
   });
   const [document, second] = composer.compose(tokensOf(text, at), true, text.length);
-  // A tag that nobody knows is only a warning to the library.
+  // Treat warnings as errors, because the library only warns about unknown tags.
   const problem = document?.errors[0] ?? document?.warnings[0];
   if (problem !== undefined) {
     const message = problem.message.replace(/^[A-Z](?=[a-z])/, first => first.toLowerCase());
-    throw unreadable(`${at(problem.pos[0])}it is no YAML or JSON that is understood: ${message}`);
+    throw unreadable(`${at(problem.pos[0])}invalid YAML or JSON: ${message}`);
   }
   if (second !== undefined) {
-    throw unreadable(`${at(second.range[0])}another document begins; send one at a time`);
+    throw unreadable(`${at(second.range[0])}found a second YAML document; send one at a time`);
   }
   const isEmpty = isScalar(document?.contents) && document.contents.value === null;
   if (document?.contents == null || isEmpty) throw unreadable('the document is empty');
@@ -84,16 +84,16 @@ function* tokensOf(text: string, at: (offset: number) => string): Generator<CST.
     yield* parser.next(lexeme);
     count += 1;
     if (count > lexemesMax) {
-      throw new BadDeployment('tooLarge', `the document has more than ${lexemesMax} words`, hint);
+      throw new BadDeployment('tooLarge', `the document has more than ${lexemesMax} tokens`, hint);
     }
     if (parser.stack.length > levelsMax) {
-      throw unreadable(`${at(parser.offset)}it is nested deeper than ${levelsMax} levels`);
+      throw unreadable(`${at(parser.offset)}the document is nested deeper than ${levelsMax} levels`);
     }
   }
   yield* parser.end();
 }
 
-/** As numbers they would have other digits in the end: 1234567890123456789 may be a name. */
+/** Keeps unsafe integers as strings, so that an ID such as 1234567890123456789 loses no digits. */
 function keepLongNumbers(document: Document): void {
   visit(document, {
     Scalar: (_, scalar) => {
@@ -108,13 +108,13 @@ function refuseOddNodes(document: Document, at: (offset: number) => string): voi
   visit(document, {
     Alias: () => {
       aliases += 1;
-      if (aliases > aliasesMax) throw unreadable(`it has more than ${aliasesMax} aliases`);
+      if (aliases > aliasesMax) throw unreadable(`the document has more than ${aliasesMax} aliases`);
     },
     Map: (_, map) => refuseOddKeys(map, at),
   });
 }
 
-/** Those that stand twice, or that no object of ours could have. */
+/** Rejects duplicate, non-scalar and reserved keys. */
 function refuseOddKeys({ items }: YAMLMap, at: (offset: number) => string): void {
   const known = new Set<string>();
   for (const { key } of items) {
@@ -122,8 +122,8 @@ function refuseOddKeys({ items }: YAMLMap, at: (offset: number) => string): void
       unreadable(`${at(isNode(key) ? (key.range?.[0] ?? 0) : 0)}${why}`);
     if (!isScalar(key) || key.value === null) throw refuse('expected a name as the key');
     const name = String(key.value);
-    if (name === misleadingKey) throw refuse(`the key ${name} means something else in programs`);
-    if (known.has(name)) throw refuse(`the key ${JSON.stringify(name)} is there twice; remove one`);
+    if (name === misleadingKey) throw refuse(`the key ${name} is reserved`);
+    if (known.has(name)) throw refuse(`duplicate key ${JSON.stringify(name)}; remove one`);
     known.add(name);
   }
 }
@@ -132,18 +132,20 @@ function dataOf(document: Document): unknown {
   try {
     return document.toJS({ maxAliasCount: aliasesMax });
   } catch (error) {
-    // It names nothing that is there, or too much.
-    throw unreadable(`an alias cannot be followed: ${(error as Error).message}`);
+    // An alias refers to a missing anchor or expands too many times.
+    throw unreadable(`cannot resolve an alias: ${(error as Error).message}`);
   }
 }
 
-/** A tree, in which no two places share what an alias has repeated, with variables filled in. */
+/**
+ * Deep-copies the data, so that aliased values are no longer shared, and interpolates variables.
+ */
 function copyOf(data: unknown, placeOf: (path: Path) => string): unknown {
   let count = 0;
   const copy = (value: unknown, path: Path): unknown => {
     count += 1;
-    if (count > valuesMax) throw unreadable('by its aliases it says more than can be read');
-    if (path.length > levelsMax) throw unreadable(`${placeOf(path)}an alias stands within itself`);
+    if (count > valuesMax) throw unreadable(`aliases expand to more than ${valuesMax} values`);
+    if (path.length > levelsMax) throw unreadable(`${placeOf(path)}an alias refers to itself`);
     if (typeof value === 'string') return filledIn(value, () => placeOf(path));
     if (Array.isArray(value)) return value.map((one, place) => copy(one, [...path, place]));
     if (typeof value !== 'object' || value === null) return value;
@@ -153,7 +155,7 @@ function copyOf(data: unknown, placeOf: (path: Path) => string): unknown {
   return copy(data, []);
 }
 
-/** Where the value is, or what was written last on the way to it. */
+/** Returns the source offset of the value at `path`, or of its nearest existing ancestor. */
 function offsetOf({ contents }: Document, path: Path): number {
   let node: unknown = contents;
   let offset = 0;
@@ -162,7 +164,7 @@ function offsetOf({ contents }: Document, path: Path): number {
       ? node.items.find(({ key }) => isScalar(key) && String(key.value) === String(name))
       : undefined;
     const next = isSeq(node) ? node.items[Number(name)] : pair?.value;
-    // The name of a value says more than the value.
+    // Point at the key where there is one, since it is easier to recognise than the value.
     const shown = pair?.key ?? next;
     if (!isNode(shown)) break;
     offset = shown.range?.[0] ?? offset;

@@ -5,8 +5,8 @@ import type { WrittenService } from './service-keys.ts';
 export type NamedService = readonly [name: string, service: WrittenService];
 
 /**
- * The services that stay together, in the order of the document: they wait for each other, or share
- * a volume or a network of their own, and neither leaves its server.
+ * Groups the services that must run on the same server, in file order. Services are grouped if one
+ * depends on the other, or if they share a named volume or a non-default network.
  */
 export function groupsOf({
   services,
@@ -15,7 +15,7 @@ export function groupsOf({
   const all = Object.entries(services);
   if (document['x-split'] === 'service') return all.map(one => [one]);
   const groupOf = new Map<string, Set<string>>();
-  /** By what they have in common, such as `volume data`. */
+  /** Merges the groups of two keys, such as `service web` and `volume data`. */
   const join = (one: string, other: string): void => {
     const [into = new Set([one]), from = new Set([other])] = [groupOf.get(one), groupOf.get(other)];
     for (const name of from) into.add(name);
@@ -36,6 +36,6 @@ export function groupsOf({
 const tiesOf = (service: WrittenService): readonly string[] => [
   ...Object.keys(service.depends_on).map(name => `service ${name}`),
   ...volumesOf(service).map(name => `volume ${name}`),
-  // All are in the network that everybody is in.
+  // The default network is shared by all services, so it does not force them onto one server.
   ...Object.keys(service.networks).flatMap(name => (name === 'default' ? [] : `network ${name}`)),
 ];

@@ -3,7 +3,7 @@ import { whole } from '../../common/errors/validation-message.ts';
 import { ignored, keys, supported } from './keys.ts';
 import { duration } from './quantities.ts';
 
-const error = 'expected ["CMD", "program", "argument"], a line for a shell, or ["NONE"]';
+const error = 'expected ["CMD", "program", "argument"], a shell command, or ["NONE"]';
 const kinds: ReadonlySet<string> = new Set(['CMD', 'CMD-SHELL', 'NONE']);
 
 const test = z
@@ -18,13 +18,13 @@ const test = z
     },
   );
 
-/** How a service is seen to be well. */
+/** Schema of a service's `healthcheck` section. */
 export const healthcheck = keys({
-  test: supported(test.optional(), 'a process has no shell: `["CMD", …]`'),
+  test: supported(test.optional(), 'process services have no shell: use `["CMD", …]`'),
   interval: supported(duration.default(30_000)),
   timeout: supported(duration.default(30_000)),
-  retries: supported(whole('a whole number', 1, 1000).default(3)),
+  retries: supported(whole('an integer', 1, 1000).default(3)),
   start_period: supported(duration.default(0)),
-  start_interval: ignored('until it is well, it is looked at more often'),
+  start_interval: ignored('checks always run more often until the service is healthy'),
   disable: supported(z.boolean({ error: 'expected true or false' }).default(false)),
 });

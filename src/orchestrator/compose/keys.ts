@@ -1,34 +1,34 @@
 import { z } from 'zod';
 
 /*
- * What becomes of a key of a compose file stands with its shape, and nowhere else: whoever reads a
- * document, and whoever describes what may stand in one, asks here.
+ * Each compose key's schema records whether the key is supported, ignored or refused. Both
+ * validation and the reference documentation are derived from these annotations.
  */
 
 export type KeyFate = {
   readonly is: 'supported' | 'ignored' | 'refused';
-  /** For people. */
+  /** Explanation shown in the reference documentation. */
   readonly says: string;
 };
 const fates = z.registry<KeyFate>();
 export const fateOf = (shape: z.ZodType): KeyFate | undefined => fates.get(shape);
 
-/** Why a key is never allowed, whatever the servers allow. */
+/** Reasons why a key is always refused, regardless of the server configuration. */
 const rules = {
-  'no more rights': 'a service has no rights that other programs have not',
-  'own namespaces': 'a service sees nothing of the server that runs it',
-  'whole document': 'servers have no files but this document, and run all of it',
+  'no more rights': 'services must run unprivileged',
+  'own namespaces': 'services must be isolated from the host',
+  'whole document': 'servers receive only this file and run all of it',
 } as const;
 
-/** The key is understood; a word on how. */
+/** Marks a key as supported, with an optional note for the documentation. */
 export function supported<Shape extends z.ZodType>(shape: Shape, says = 'as in compose'): Shape {
-  // Another key may have the same shape.
+  // Clone the schema, because several keys with different notes may share it.
   const own = shape.clone();
   fates.add(own, { is: 'supported', says });
   return own;
 }
 
-/** Stands in the place of a value that has no effect, until whoever has sent it is told. */
+/** Replaces the value of an ignored key in the parsed document, to be reported as a warning. */
 export class IgnoredKey {
   readonly why: string;
 
@@ -37,7 +37,7 @@ export class IgnoredKey {
   }
 }
 
-/** The key does no harm, and has no effect. */
+/** Marks a key as accepted but without effect. */
 export const ignored = (why: string) =>
   z
     .unknown()
@@ -48,12 +48,12 @@ export const ignored = (why: string) =>
 const isOff = (value: unknown): boolean =>
   value === undefined || value === false || (Array.isArray(value) && value.length === 0);
 
-/** The key would do harm, unless it says that it is off. */
+/** Marks a key as forbidden, unless its value is harmless (by default: unset, false or empty). */
 export const refused = (rule: keyof typeof rules, isHarmless = isOff) =>
   z
     .unknown()
     .superRefine((value, context) => {
-      const message = `which the rule "${rule}" refuses: ${rules[rule]}`;
+      const message = `which violates the rule "${rule}": ${rules[rule]}`;
       if (!isHarmless(value)) context.addIssue({ code: 'custom', message });
     })
     .optional()
@@ -62,7 +62,7 @@ export const refused = (rule: keyof typeof rules, isHarmless = isOff) =>
 export const isObject = (value: unknown): value is Readonly<Record<string, unknown>> =>
   typeof value === 'object' && value !== null && !Array.isArray(value);
 
-/** An object with these keys. One without a value is not there; `x-` is for other programs. */
+/** Builds a strict object schema that drops null values and unknown `x-` extension keys. */
 export const keys = <Shape extends z.core.$ZodLooseShape>(shape: Shape) =>
   z.preprocess(
     value => (isObject(value) ? withoutForeign(value, shape) : value),
@@ -76,7 +76,7 @@ const withoutForeign = (value: Readonly<Record<string, unknown>>, shape: object)
     ),
   );
 
-/** One sentence for each key of a document that has no effect. */
+/** Returns a warning for each ignored key in a parsed document. */
 export function warningsIn(value: unknown, path = ''): readonly string[] {
   if (value instanceof IgnoredKey) return [`"${path}" is ignored: ${value.why}`];
   if (typeof value !== 'object' || value === null) return [];

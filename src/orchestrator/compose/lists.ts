@@ -1,14 +1,14 @@
 import { z } from 'zod';
 import { isObject } from './keys.ts';
 
-const textError = 'expected a text';
-const valueError = 'expected a value: nothing is taken from the environment of who deploys';
+const textError = 'expected a string';
+const valueError = 'expected a value: variables are not inherited from your environment';
 const value = z
   .union([z.string(), z.number(), z.boolean()], { error: valueError })
   .transform(String)
-  .refine(text => !text.includes('\0'), { error: 'expected a text without zero bytes' });
+  .refine(text => !text.includes('\0'), { error: 'expected a string without NUL characters' });
 
-/** `{NAME: value}` or `["NAME=value"]`. */
+/** Builds a schema that accepts `{NAME: value}` or `["NAME=value"]`. */
 export const variables = (error: string) =>
   z.preprocess(
     written => (Array.isArray(written) ? pairsOf(written) : written),
@@ -25,14 +25,14 @@ function pairsOf(lines: readonly unknown[]): unknown {
   );
 }
 
-/** Some texts, of which one may stand alone. */
+/** Builds a schema that accepts a string or a list of strings. */
 export const texts = (error: string) =>
   z.preprocess(
     written => (typeof written === 'string' ? [written] : written),
     z.array(z.string({ error }), { error }).max(100),
   );
 
-/** A list of objects, of which each has a short form. */
+/** Builds a schema for a list whose items may use Compose's short or long syntax. */
 export const longForms = <Shape extends z.ZodType>(
   error: string,
   longOf: (short: string) => object | undefined,
@@ -49,6 +49,6 @@ export const longForms = <Shape extends z.ZodType>(
           z.custom<unknown>(isObject, { error }),
         )
         .pipe(shape),
-      { error: `expected a list: each ${error.replace(/^expected /, '')}` },
+      { error: `expected a list in which each item is ${error.replace(/^expected /, '')}` },
     )
     .max(1000);

@@ -1,7 +1,7 @@
 import { z } from 'zod';
 import { composeName } from '../spec/field-rules.ts';
 
-/** Members by their names. */
+/** Builds a schema for a map whose keys must be valid Compose names. */
 export const named = <Shape extends z.ZodType>(shape: Shape, error: string) =>
   z.record(z.string(), shape, { error }).superRefine((members, context) => {
     for (const name of Object.keys(members)) {
@@ -10,7 +10,7 @@ export const named = <Shape extends z.ZodType>(shape: Shape, error: string) =>
     }
   });
 
-/** The same, of which a name may be all that is said: then a list will do. */
+/** Like `namedMap`, but also accepts a plain list of names. */
 export const listed = <Shape extends z.ZodType>(what: string, shape: Shape) =>
   z.preprocess(
     value =>

@@ -7,7 +7,7 @@ const portMax = 65_535;
 const rangeMax = 1000;
 const error = 'expected a port from 1 to 65535, or a range such as "8000-8010"';
 
-/** `80` or `8000-8010`; all of them. */
+/** Parses `80` or `8000-8010` into a list of ports. */
 const range = z
   .union([z.number(), z.string()], { error })
   .transform(String)
@@ -24,11 +24,11 @@ const range = z
     Array.from({ length: last - first + 1 }, (_, place) => first + place),
   );
 
-const protocol = z.literal('tcp', { error: 'expected "tcp": nothing else is passed on' });
+const protocol = z.literal('tcp', { error: 'expected "tcp": other protocols are not proxied' });
 const shortPattern =
   /^(?:(?:(?<host>\[[^\]]+\]|[^:]*|\w*:\w*:[\w:.]*):)?(?<published>[\d-]*):)?(?<target>[\d-]+)$/;
 
-/** `127.0.0.1:8080:80/tcp`, of which all but the last port may be missing. */
+/** Expands the short syntax `127.0.0.1:8080:80/tcp`, in which only the target port is required. */
 function longPort(short: string): object | undefined {
   const [ports = '', by] = short.split('/');
   const { host, published, target } = shortPattern.exec(ports)?.groups ?? {};
@@ -42,20 +42,20 @@ function longPort(short: string): object | undefined {
 }
 
 const publishedError = 'expected a port such as "8080:80"';
-/** Under which ports of the servers people reach which ports of a service. */
+/** Schema of `ports`, which maps ports on the servers to ports of the service. */
 export const publishedPorts = longForms(
   publishedError,
   longPort,
   keys({
-    target: supported(range, 'of the service'),
-    published: supported(range.optional(), 'without it, only other services reach the port'),
+    target: supported(range, 'the port of the service'),
+    published: supported(range.optional(), 'if omitted, only other services can reach the port'),
     host_ip: supported(z.string({ error: 'expected an address' }).default('127.0.0.1')),
     protocol: supported(protocol.default('tcp'), 'only `tcp`'),
-    name: ignored('it is only for people'),
-    app_protocol: ignored('bytes are passed on as they are'),
-    mode: ignored('every server passes the port on'),
+    name: ignored('port names are only descriptive'),
+    app_protocol: ignored('traffic is proxied as plain TCP'),
+    mode: ignored('every server proxies the port'),
   }).refine(({ target, published = target }) => published.length === target.length, {
-    error: 'expected as many published ports as there are ports of the service',
+    error: 'expected as many published ports as target ports',
   }),
 );
 

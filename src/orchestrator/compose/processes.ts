@@ -8,7 +8,7 @@ const ofContainers = [
   ...(['user', 'read_only', 'init'] as const),
 ];
 
-/** What only containers have, or may have. */
+/** Validates services of type `Process`, rejecting settings that need a container. */
 export function checkProcesses({ services }: ComposeDocument, refuse: Refuse): void {
   for (const one of Object.entries(services)) checkProcess(one, refuse);
 }
@@ -26,13 +26,13 @@ function checkProcess([name, service]: NamedService, refuse: Refuse): void {
   }
   const variable = Object.keys(service.environment).find(one => decidingNames.test(one));
   if (variable !== undefined) {
-    refuse(at('environment', variable), 'decides what runs: that is the affair of the server');
+    refuse(at('environment', variable), 'is not allowed, because it can change which code runs');
   }
   const folder = service.working_dir ?? '.';
   if (folder.startsWith('/') || folder.split('/').includes('..')) {
     refuse(
       at('working_dir'),
-      'leads out of the folder that the process gets: expected "data", say',
+      'is outside the directory of the instance: expected a relative path such as "data"',
     );
   }
   if (service.healthcheck?.test?.[0] === 'CMD-SHELL') {

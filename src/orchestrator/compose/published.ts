@@ -4,15 +4,15 @@ import type { ComposeDocument } from './document-keys.ts';
 import type { NamedService } from './groups.ts';
 import type { Refuse } from './references.ts';
 
-/** What servers may listen on for services. */
+/** Restrictions on the ports and addresses that services may publish. */
 export type PortRules = {
-  /** Those of the cluster itself. */
+  /** Ports used by the cluster itself. */
   readonly takenPorts: ReadonlySet<number>;
-  /** Beside 127.0.0.1. */
+  /** Addresses allowed in addition to 127.0.0.1. */
   readonly addresses: readonly string[];
 };
 
-/** Below them, only the administrator of a machine may listen. */
+/** Lower ports are privileged. */
 const firstPort = 1024;
 const loopback = '127.0.0.1';
 
@@ -24,14 +24,14 @@ export const publishedBy = ([name, { ports }]: NamedService): readonly Published
     })),
   );
 
-/** Refuses ports that are not free for services, or that two of them want. */
+/** Rejects published ports that are privileged, reserved, duplicated or on a disallowed address. */
 export function checkPorts({ services }: ComposeDocument, rules: PortRules, refuse: Refuse): void {
   const users = new Map<number, string>();
   for (const one of Object.entries(services)) {
     const path = ['services', one[0], 'ports'];
     for (const published of publishedBy(one)) {
       const user = users.get(published.port);
-      const taken = user === undefined ? undefined : `, as ${user} does already`;
+      const taken = user === undefined ? undefined : `, which ${user} already publishes`;
       const problem = taken ?? problemOf(published, rules);
       if (problem !== undefined) refuse(path, `publishes ${published.port}${problem}`);
       users.set(published.port, one[0]);
@@ -44,8 +44,8 @@ function problemOf(
   { takenPorts, addresses }: PortRules,
 ): string | undefined {
   if (port < firstPort)
-    return `, which the rule "free port" refuses: expected ${firstPort} or more`;
-  if (takenPorts.has(port)) return ', which the rule "free port" refuses: the cluster has it';
+    return `, which violates the rule "free port": expected ${firstPort} or more`;
+  if (takenPorts.has(port)) return ', which violates the rule "free port": the cluster uses this port';
   if ([loopback, ...addresses].map(canonicalHost).includes(canonicalHost(host))) return undefined;
-  return ` on ${host}, which the rule "loopback" refuses: expected ${loopback}`;
+  return ` on ${host}, which violates the rule "loopback": expected ${loopback}`;
 }

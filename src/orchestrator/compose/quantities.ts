@@ -1,7 +1,7 @@
 import { z } from 'zod';
 import { mebibyte } from '../../common/types.ts';
 
-/* Times, sizes and counts as compose writes them. */
+/* Schemas for durations, memory sizes and CPU counts in Compose syntax. */
 
 const millisecondsPer: Readonly<Record<string, number>> = {
   ms: 1,
@@ -12,7 +12,7 @@ const millisecondsPer: Readonly<Record<string, number>> = {
 const durationMaxMs = 3_600_000;
 const durationError = 'expected a duration such as "10s"';
 
-/** `1m30s`; in milliseconds. */
+/** Parses a duration such as `1m30s` into milliseconds. */
 export const duration = z
   .string({ error: durationError })
   .regex(/^(?:\d{1,9}(?:ms|s|m|h))+$/, { error: durationError })
@@ -33,7 +33,7 @@ const bytesPer: Readonly<Record<string, number>> = {
 const memoryMaxMib = 1024 * 1024;
 const memoryError = 'expected an amount such as "64M"';
 
-/** `64M`, or bytes; in mebibytes. */
+/** Parses a size such as `64M`, or a byte count, into MiB, rounded up. */
 export const memory = z
   .union([z.string(), z.number()], { error: memoryError })
   .transform(String)
@@ -48,7 +48,7 @@ const cpusError = 'expected a number such as 0.5';
 const cpusMax = 1024;
 const cpuMillePerCpu = 1000;
 
-/** `0.5`; in thousandths of a processor. */
+/** Parses a CPU count such as `0.5` into thousandths of a CPU. */
 export const cpus = z
   .union([z.string(), z.number()], { error: cpusError })
   .transform(String)

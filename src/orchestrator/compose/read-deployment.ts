@@ -13,23 +13,23 @@ import { checkReferences, type Refuse } from './references.ts';
 import { tooLarge, unitsOf } from './units.ts';
 
 export type ReadDeployment = {
-  /** What the document says; undefined: nothing. */
+  /** The file's top-level `name`, if it has one. */
   readonly name: string | undefined;
   readonly source: ByteString;
   readonly units: readonly Unit[];
-  /** What of the document has no effect, and why. */
+  /** One message for each key that has no effect. */
   readonly warnings: readonly string[];
 };
 
-const hint = 'Correct the document; docs/services.md shows every key.';
+const hint = 'Fix the compose file; docs/reference/compose.md lists every key.';
 const warningsMax = 100;
 
 export type DeploymentRules = PortRules & {
-  /** Undefined: only the servers know. */
+  /** If undefined, the allow list is checked only by the servers. */
   readonly allow: Allowance | undefined;
 };
 
-/** What somebody wants to run: a compose file, as YAML or JSON. Throws a BadDeployment. */
+/** Parses and validates a compose file in YAML or JSON. Throws a BadDeployment if it is invalid. */
 export function readDeployment(source: Uint8Array, rules: DeploymentRules): ReadDeployment {
   if (source.length > sourceMaxBytes) throw tooLarge('the document', sourceMaxBytes);
   const text = readDocument(textOf(source));
@@ -73,17 +73,17 @@ function checkImages({ services }: ComposeDocument, refuse: Refuse): void {
   if (missing) refuse(['services', missing[0], 'image'], 'is missing, expected an image');
 }
 
-/** Services on other servers are not waited for. */
+/** Warns that `x-split` disables `depends_on`, since a service cannot wait for another server. */
 const unheededIn = (document: ComposeDocument): readonly string[] =>
   document['x-split'] === undefined
     ? []
     : Object.entries(document.services).flatMap(([name, service]) =>
         Object.keys(service.depends_on).length === 0
           ? []
-          : `"services.${name}.depends_on" is ignored: x-split takes the services apart`,
+          : `"services.${name}.depends_on" is ignored: x-split places each service independently`,
       );
 
-/** Whether the text could end here; most beginnings of a document could. */
+/** Returns true if the bytes parse as a document. Most truncated YAML documents also do. */
 export function isWholeDocument(source: Uint8Array): boolean {
   try {
     readDocument(textOf(source));

@@ -13,23 +13,23 @@ import { cpus, duration, memory } from './quantities.ts';
 import { mounts, usedFiles } from './volumes.ts';
 
 const flag = z.boolean({ error: 'expected true or false' });
-const line = z.string({ error: 'expected a text' }).min(1, { error: 'expected a text' });
+const line = z.string({ error: 'expected a string' }).min(1, { error: 'expected a non-empty string' });
 const signalError = 'expected a signal such as "SIGTERM"';
 const signal = z
   .string({ error: signalError })
   .transform(name => (name.startsWith('SIG') ? name : `SIG${name}`))
   .refine(name => Object.hasOwn(constants.signals, name), { error: signalError });
 
-/** `on-failure:5` as `on-failure`: it is tried again and again. */
+/** Drops the count from `on-failure:5`, because restarts are unlimited. */
 const withoutCount = (restart: unknown): unknown =>
   typeof restart === 'string' ? restart.replace(/^(on-failure):\d+$/, '$1') : restart;
 
-const ownName = 'instances have names of their own';
-const ownNetwork = 'networks are as the engine makes them';
-const noTerminal = 'nobody sits before it';
-const engineChoice = 'the engine of the server decides';
-const memoryLimit = 'only `memory` is limited';
-const cpuLimit = 'only `cpus` is limited';
+const ownName = 'instance names are generated';
+const ownNetwork = "the container engine's network defaults apply";
+const noTerminal = 'services have no terminal';
+const engineChoice = "the container engine's defaults apply";
+const memoryLimit = 'memory is limited only by `memory`';
+const cpuLimit = 'only `cpus` and `memory` limits are supported';
 
 const conditions = [
   'service_started',
@@ -42,8 +42,8 @@ const dependency = keys({
       .enum(conditions, { error: `expected ${conditions.map(name => `"${name}"`).join(', ')}` })
       .default('service_started'),
   ),
-  required: ignored('what stands in the document is there'),
-  restart: ignored('what belongs together is started anew together'),
+  required: ignored('dependencies are always required'),
+  restart: ignored('dependent services always restart together'),
 });
 
 const membership = keys({
@@ -58,19 +58,19 @@ const membership = keys({
   priority: ignored(ownNetwork),
 });
 
-/** What runs, and with what. */
+/** Keys that define what a service runs and how. */
 const running = {
-  image: supported(line.optional(), 'an allowed one'),
-  command: supported(commandWords.optional(), 'a list, or a line that no shell reads'),
+  image: supported(line.optional(), 'must be on the allow list'),
+  command: supported(commandWords.optional(), 'a list, or a string that is split without a shell'),
   entrypoint: supported(commandWords.optional(), 'as `command`'),
   environment: supported(
     variables('expected {"NAME": "value"} or ["NAME=value"]').default({}),
     'a list or an object',
   ),
-  working_dir: supported(line.optional(), 'of a process, below its own folder'),
+  working_dir: supported(line.optional(), 'for a process, relative to its own directory'),
   user: supported(
     z
-      .union([line, whole('a user', 0, 2 ** 32 - 1)])
+      .union([line, whole('a user ID', 0, 2 ** 32 - 1)])
       .transform(String)
       .optional(),
   ),
@@ -89,7 +89,7 @@ const running = {
         }),
       )
       .optional(),
-    '`always`, unless it says otherwise; the number of `on-failure:5` has no effect',
+    'defaults to `always`; the count in `on-failure:5` has no effect',
   ),
   stop_grace_period: supported(duration.default(10_000)),
   stop_signal: supported(signal.default('SIGTERM')),
@@ -100,22 +100,22 @@ const running = {
   mem_limit: supported(memory.optional(), 'as `deploy.resources.limits.memory`'),
   'x-drain': supported(
     duration.optional(),
-    'how long those who are connected to the old instance may go on; 2 s',
+    'how long connections to a replaced instance may drain; defaults to 2 s',
   ),
   'x-fence': supported(
     z.literal('keep', { error: 'expected "keep"' }).optional(),
-    '`keep`: rather two than none, when its server is cut off',
+    '`keep`: keeps running on a partitioned server, at the risk of a duplicate',
   ),
 };
 
-/** What it reaches, and how it is reached. */
+/** Keys for a service's networking and storage. */
 const reaching = {
-  ports: supported(publishedPorts.default([]), 'short and long form, ranges; from 1024 on'),
+  ports: supported(publishedPorts.default([]), 'short and long form, ranges; 1024 or higher'),
   expose: supported(exposedPorts.default([]), 'numbers and ranges'),
   networks: supported(listed('networks', membership).default({}), 'a list or an object'),
   volumes: supported(
     mounts.default([]),
-    'short and long form: those that have a name, and allowed paths',
+    'short and long form: named volumes and allowed host paths',
   ),
   tmpfs: supported(
     texts('expected a path, or a list of paths')
@@ -128,7 +128,7 @@ const reaching = {
         ),
       )
       .default([]),
-    'without options',
+    'mount options are ignored',
   ),
   read_only: supported(flag.default(false)),
   secrets: supported(usedFiles.default([]), 'short and long form'),
@@ -137,15 +137,15 @@ const reaching = {
 
 const withoutEffect = {
   ...{ container_name: ignored(ownName), hostname: ignored(ownName), domainname: ignored(ownName) },
-  ...{ annotations: ignored('use `labels`'), attach: ignored('`service logs` shows what it says') },
-  ...{ logging: ignored('the server keeps what it says'), platform: ignored(engineChoice) },
+  ...{ annotations: ignored('use `labels`'), attach: ignored('use `service logs` to see the output') },
+  ...{ logging: ignored('the server stores the logs'), platform: ignored(engineChoice) },
   ...{ pull_policy: ignored(engineChoice), runtime: ignored(engineChoice) },
   ...{ isolation: ignored(engineChoice), storage_opt: ignored(engineChoice) },
   ...{ stdin_open: ignored(noTerminal), tty: ignored(noTerminal) },
   ...{ dns: ignored(ownNetwork), dns_opt: ignored(ownNetwork), dns_search: ignored(ownNetwork) },
   ...{ extra_hosts: ignored(ownNetwork), mac_address: ignored(ownNetwork) },
-  links: ignored('services of a network find each other by their names'),
-  cap_drop: ignored('it has no capabilities to begin with'),
+  links: ignored('services on a network find each other by name'),
+  cap_drop: ignored('all capabilities are always dropped'),
   ...{ mem_reservation: ignored(memoryLimit), mem_swappiness: ignored(memoryLimit) },
   ...{ memswap_limit: ignored(memoryLimit), shm_size: ignored(memoryLimit) },
   ...{
@@ -157,7 +157,7 @@ const withoutEffect = {
   ...{ pids_limit: ignored(cpuLimit), blkio_config: ignored(cpuLimit), ulimits: ignored(cpuLimit) },
 };
 
-/** What is so anyway. */
+/** Accepts only `no-new-privileges`, which is always set anyway. */
 const hasNoNewRights = (value: unknown): boolean =>
   [value ?? []].flat().every(one => /^no-new-privileges(?::true)?$/.test(String(one)));
 

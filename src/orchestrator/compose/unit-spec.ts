@@ -5,18 +5,18 @@ import type { NamedService } from './groups.ts';
 import { volumesOf } from './references.ts';
 import type { WrittenService } from './service-keys.ts';
 
-/* What drivers are given of the services that stay together. */
+/* Converts a group of co-located services into the unit spec that drivers run. */
 
 const progress = {
   service_started: 'started',
   service_healthy: 'healthy',
   service_completed_successfully: 'completed',
 } as const;
-/** A shell of the container, not of the server. */
+/** This shell runs inside the container, never on the host. */
 const shell = ['/bin/sh', '-c'];
 const unique = <Value>(values: Iterable<Value>): Value[] => [...new Set(values)];
 
-/** Complete: whatever its services use is in it, and they wait for nobody else. */
+/** Builds a self-contained unit spec. Dependencies on services outside the group are dropped. */
 export function workOf(
   group: readonly NamedService[],
   document: ComposeDocument,
@@ -35,7 +35,9 @@ export function workOf(
   };
 }
 
-/** Services that are together find each other, also where nothing is said of networks. */
+/**
+ * Puts grouped containers that list no networks on the default one, so they can reach each other.
+ */
 function networksOf(
   { networks }: WrittenService,
   { ServiceType: type }: ComposeDocument,
@@ -95,7 +97,7 @@ const filesOf = (
     target: target.startsWith('/') ? target : `${folder}${target}`,
   }));
 
-/** What a service may take, and what is kept free for it. */
+/** Returns a service's CPU and memory limits, which placement also uses as its reservation. */
 export function limitsOf({ deploy, cpus, mem_limit: memory }: WrittenService) {
   const limits = deploy?.resources?.limits;
   return { cpuMille: limits?.cpus ?? cpus ?? 0, memoryMib: limits?.memory ?? memory ?? 0 };

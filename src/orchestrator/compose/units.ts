@@ -15,7 +15,7 @@ import { keepsData, type Refuse } from './references.ts';
 import type { WrittenService } from './service-keys.ts';
 import { limitsOf, workOf } from './unit-spec.ts';
 
-/* What the cluster is to run: the services that stay together, as one unit. */
+/* Converts a compose file into units: groups of services that are placed and run together. */
 
 type Group = readonly NamedService[];
 
@@ -33,7 +33,7 @@ const restartOf = {
 const orders = { 'start-first': 'startFirst', 'stop-first': 'stopFirst' } as const;
 
 const usualStartMs = 60_000;
-/** Nobody can say how long work takes for whose end others wait. */
+/** Start timeout for a unit that waits for an init service, whose duration is unknown. */
 const longStartMs = 60 * 60 * 1000;
 const usualDrainMs = 2000;
 
@@ -66,21 +66,23 @@ function unitOf(group: Group, document: ComposeDocument, refuse: Refuse): Unit {
     ['published ports', unit.publishes.length, publishedMax],
     ['constraints', unit.constraints.length, constraintsMax],
   ] as const;
-  // The log takes no more: neither of the unit, nor of what its agents tell.
+  // The codecs for units and agent reports cannot encode more than these limits.
   for (const [what, count, max] of counts) {
     if (count > max) refuse(['services', name], `has ${count} ${what}: expected at most ${max}`);
   }
   return unit;
 }
 
-/** What holds for all of them, as they run, or end, as one. */
+/**
+ * Resolves the settings that all services of a unit must share, since they run and stop together.
+ */
 function agreementOf(
   group: Group,
   refuse: Refuse,
 ): Pick<Unit, 'replicas' | 'restart' | 'order' | 'drainMs' | 'mayOverlap'> {
   const said = <Value>(key: string, read: (service: WrittenService) => Value | undefined) =>
     agreedBy(group, key, read, refuse);
-  /** Whoever says nothing has what is usual, and not what another one says. */
+  /** A service that omits the key gets the default; it does not inherit another service's value. */
   const had = <Value>(
     key: string,
     usual: Value,
@@ -91,7 +93,7 @@ function agreementOf(
   return {
     replicas: had('replicas', 1, ({ deploy, scale }) => deploy?.replicas ?? scale),
     restart,
-    // What is to run once must not run twice at the same time.
+    // A one-off service must not overlap with its replacement.
     order: said('order', orderOf) ?? (restart === 'always' ? 'startFirst' : 'stopFirst'),
     drainMs: said('x-drain', service => service['x-drain']) ?? usualDrainMs,
     mayOverlap: had('x-fence', false, service => service['x-fence'] === 'keep'),
@@ -101,11 +103,11 @@ function agreementOf(
 export const tooLarge = (what: string, maxBytes: number): BadDeployment =>
   new BadDeployment(
     'tooLarge',
-    `${what} takes more than ${maxBytes / 1024} KiB`,
-    'Let it read what is large from a file, or from a key.',
+    `${what} is larger than ${maxBytes / 1024} KiB`,
+    'Have the service read large data from a file or from the key-value store.',
   );
 
-/** Nobody may have something else than another one. */
+/** Returns the value shared by all services that set `key`. Rejects conflicting values. */
 function agreedBy<Value>(
   group: Group,
   key: string,
@@ -117,8 +119,8 @@ function agreedBy<Value>(
   const value = first && read(first[1]);
   const other = said.find(([, service]) => read(service) !== value);
   if (first !== undefined && other !== undefined) {
-    const why = `has another "${key}" than ${first[0]}, with which it stays together`;
-    refuse(['services', other[0]], `${why}: say the same, or x-split: service`);
+    const why = `has a different "${key}" than ${first[0]}, which is placed with it`;
+    refuse(['services', other[0]], `${why}: use the same value, or set x-split: service`);
   }
   return value;
 }
@@ -128,14 +130,14 @@ const restartSaid = ({ restart, deploy }: WrittenService) => {
   return said && restartOf[said];
 };
 
-/** Undefined: it goes as the others do. */
+/** Returns the update order that the service requires, or undefined if either order will do. */
 function orderOf(service: WrittenService): Unit['order'] | undefined {
   const said = service.deploy?.update_config?.order;
   if (said !== undefined) return orders[said];
   return keepsData(service) ? 'stopFirst' : undefined;
 }
 
-/** Each once. */
+/** Returns the group's placement constraints without duplicates. */
 function constraintsOf(group: Group): readonly Constraint[] {
   const all = group.flatMap(([, { deploy }]) => deploy?.placement?.constraints ?? []);
   return [...new Map(all.map(one => [JSON.stringify(one), one])).values()];
@@ -146,10 +148,10 @@ const isAwaited = (group: Group, name: string): boolean =>
     ([, service]) => service.depends_on[name]?.condition === 'service_completed_successfully',
   );
 
-/** Without those that others wait for to be done. */
+/** Excludes init services, which run to completion before their dependents start. */
 const lastingOf = (group: Group): Group => group.filter(([name]) => !isAwaited(group, name));
 
-/** As long as their checks may take, one after the other. */
+/** Computes a start timeout that allows for all health checks running in sequence. */
 function startMaxMsOf(group: Group): number {
   const checksMs = group.reduce((sum, [, { healthcheck: check }]) => {
     const { start_period: startMs = 0, interval = 0, timeout = 0, retries = 0 } = check ?? {};

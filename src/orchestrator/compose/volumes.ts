@@ -5,7 +5,7 @@ import { longForms } from './lists.ts';
 
 const shortPattern = /^(?<source>[^:]+):(?<target>[^:]+)(?::(?<flags>[^:]*))?$/;
 
-/** `data:/var/lib/data:ro`: a source that begins like a path is a folder of the server. */
+/** Expands the short syntax `data:/var/lib/data:ro`. A path as the source makes a bind mount. */
 function longMount(short: string): object | undefined {
   const { source = '', target, flags = '' } = shortPattern.exec(short)?.groups ?? {};
   if (target === undefined) return undefined;
@@ -13,7 +13,7 @@ function longMount(short: string): object | undefined {
   return { type, source, target, read_only: flags.split(',').includes('ro') };
 }
 
-const error = 'expected a volume or folder, and where it is to be, such as "data:/var/lib/data"';
+const error = 'expected a volume or host path and a mount point, such as "data:/var/lib/data"';
 export const mounts = longForms(
   error,
   longMount,
@@ -21,31 +21,31 @@ export const mounts = longForms(
     type: supported(
       z.enum(['volume', 'bind', 'tmpfs'], { error: 'expected "volume", "bind" or "tmpfs"' }),
     ),
-    source: supported(z.string({ error }).optional(), 'of a `bind`, an allowed path'),
+    source: supported(z.string({ error }).optional(), 'for `bind`, an allowed host path'),
     target: supported(absolutePath),
     read_only: supported(z.boolean({ error: 'expected true or false' }).default(false)),
-    consistency: ignored('there is only one'),
-    volume: ignored('volumes are as the engine makes them'),
-    bind: ignored('folders are as they are'),
-    tmpfs: ignored('each may take 64 MiB'),
+    consistency: ignored('mounts are always consistent'),
+    volume: ignored("the container engine's volume defaults apply"),
+    bind: ignored('bind options are not supported'),
+    tmpfs: ignored('each tmpfs is limited to 64 MiB'),
   }).superRefine(({ type, source }, context) => {
     const refuse = (message: string): void => context.addIssue({ code: 'custom', message });
     if (type === 'tmpfs') return;
     if (source === undefined) return refuse('expected a source');
     if (type === 'volume') return;
     const problem = absolutePath.safeParse(source).error?.issues[0]?.message;
-    if (problem !== undefined) refuse(`${problem}: servers do not have your folders`);
+    if (problem !== undefined) refuse(`${problem}: the path is resolved on the servers`);
     else if (holdsEngine(source)) {
-      refuse('which the rule "no engine" refuses: whoever reaches its socket rules the server');
+      refuse('which violates the rule "no engine socket": the socket gives control of the host');
     }
   }),
 );
 
-const ownRights = 'the file keeps the rights that it has on its server';
+const ownRights = 'the file keeps its owner and permissions from the host';
 const fileError = 'expected a path without ".."';
-/** Secrets or settings that a service uses, by their names at the top of the document. */
+/** Schema of a service's `secrets` or `configs`, which refer to top-level definitions by name. */
 export const usedFiles = longForms(
-  'expected the name of a file at the top of the document',
+  'expected the name of a top-level secret or config',
   source => ({ source }),
   keys({
     source: supported(z.string({ error: 'expected a name' })),

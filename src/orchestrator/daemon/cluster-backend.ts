@@ -10,12 +10,12 @@ const askTimeoutMs = 1000;
 const sayTimeoutMs = 10_000;
 const local = { consistency: 'local' } as const;
 
-/** The way of an agent to the cluster: it asks its own server, and tells whoever leads. */
+/** Connects an agent to the cluster. Reads go to the local server and writes go to the leader. */
 export class ClusterAgentDoor implements AgentDoor {
   readonly #client: ClusterClient;
   readonly #node: string;
   readonly #standing: () => NodeStanding;
-  /** Everything up to this entry of the log is known here. */
+  /** The highest log index observed so far. Reads must reflect at least this index. */
   #seenIndex = 0;
 
   constructor(client: ClusterClient, node: string, standing: () => NodeStanding) {
@@ -34,7 +34,7 @@ export class ClusterAgentDoor implements AgentDoor {
 
   async begin(): Promise<number> {
     const answer = await this.#say({ op: 'services.begin', node: this.#node });
-    if (answer?.op !== 'services.begin') throw new Error('the cluster knows no services yet');
+    if (answer?.op !== 'services.begin') throw new Error('the cluster does not support services yet');
     return answer.epoch;
   }
 
@@ -55,7 +55,7 @@ export class ClusterAgentDoor implements AgentDoor {
   }
 }
 
-/** The first line says how it ended; of what it had written, the end tells most. */
+/** Shortens an exit message, keeping the first line (the exit reason) and the end of the output. */
 function shortened(message: string, maxBytes: number): string {
   const [how = '', ...written] = message.split('\n');
   const first = cutText(how, maxBytes / 2);

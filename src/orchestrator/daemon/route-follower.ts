@@ -3,20 +3,20 @@ import type { Read, ReadDemand } from '../../client/read/query.ts';
 import type { PublishedPorts } from '../proxy/published-ports.ts';
 
 const lookEveryMs = 500;
-/** Its own server has heard of a change a moment later than the one that told of it. */
+/** Retry delay for when the local server has not yet applied an announced change. */
 const behindMs = 10;
 const ownTimeoutMs = 500;
 const anyTimeoutMs = 2000;
-/** Whoever does not answer is left alone for so long. */
+/** How long to bypass the local server after a failed query. */
 const avoidMs = 5000;
 
-/** Leads published ports to where the log says that services are. */
+/** Keeps the targets of the published ports in sync with the replicated routing table. */
 export class RouteFollower {
   readonly #client: ClusterClient;
   readonly #node: string;
   readonly #ports: PublishedPorts;
   #isLooking = false;
-  /** So many changes there are, as far as anybody has told. */
+  /** The highest change counter passed to `wake`. */
   #told = 0;
   #followed = -1;
   #seenIndex = 0;
@@ -30,7 +30,7 @@ export class RouteFollower {
     this.#timer = setInterval(() => this.#look(), lookEveryMs);
   }
 
-  /** There have been so many changes. */
+  /** Refreshes the routes until they reflect the given change counter. */
   wake(changes: number): void {
     this.#told = Math.max(this.#told, changes);
     this.#look();
@@ -61,14 +61,15 @@ export class RouteFollower {
       targets: targets.flatMap(({ node, address }) => {
         if (node === this.#node) return { address, door: undefined };
         const door = doors.get(node);
-        // Without one, the address would be that of somebody else on this machine.
+        // Skip a node without an agent endpoint: dialled locally, its address would reach an
+        // unrelated process.
         return door === undefined ? [] : { address, door };
       }),
     }));
     this.#ports.follow(passages);
   }
 
-  /** Its own server, or any other one when that is gone: connections are to arrive all the same. */
+  /** Queries the local server, or any other if it is down, so that the proxy keeps working. */
   async #ask(): Promise<Read<'services.routes'>> {
     const demand: ReadDemand = { consistency: 'local', minIndex: this.#seenIndex };
     if (performance.now() >= this.#asksOwnFromMs) {

@@ -15,7 +15,10 @@ const lookEveryMs = 10_000;
 const askTimeoutMs = 5000;
 const noteMaxBytes = 100;
 
-/** Those that are wanted, and those that may have run something before they were not any more. */
+/**
+ * Creates the drivers. The process and Docker drivers exist even when disabled, because instances
+ * they started earlier may still be running.
+ */
 export function driversOf(
   { drivers: wanted, allow }: Workloads,
   home: Home,
@@ -34,11 +37,11 @@ export function driversOf(
   return drivers;
 }
 
-/** What the configuration names; else whatever something is allowed for on this machine. */
+/** Returns the configured drivers, or by default those that have entries on the allow list. */
 export function wantedDrivers({ drivers, allow }: Workloads): readonly DriverName[] {
   if (drivers !== undefined) return drivers;
   const containers = allow.images.length === 0 ? [] : (['docker'] as const);
-  // Alone, it says what is missing.
+  // If nothing is allowed, enable the process driver so that its status explains what is missing.
   const hasProcesses = allow.commands.length > 0 || containers.length === 0;
   return [...(hasProcesses ? (['process'] as const) : []), ...containers];
 }
@@ -49,7 +52,7 @@ export async function hasDeployment(client: ClusterClient, name: string): Promis
   return answer.found !== undefined;
 }
 
-/** Which drivers can run something now: an engine may be started later than its server. */
+/** Tracks which drivers are available, since a container engine may start after the server. */
 export class UsableDrivers {
   readonly #drivers: readonly (readonly [string, Driver])[];
   readonly #problems = new Map<string, string | undefined>();
@@ -68,7 +71,7 @@ export class UsableDrivers {
       .filter(name => this.#problems.has(name) && this.#problems.get(name) === undefined);
   }
 
-  /** Of each, its version, or why it can run nothing now. */
+  /** Each driver's version, or the reason it is unavailable. */
   get notes(): NodeStanding['driverNotes'] {
     return Array.from(this.#notes, ([driver, note]) => ({ driver, note }));
   }
@@ -77,7 +80,7 @@ export class UsableDrivers {
     clearInterval(this.#timer);
   }
 
-  /** Each for itself: one that is slow must not keep the others waiting. */
+  /** Probes the drivers concurrently, so a slow one does not delay the others. */
   #look(): void {
     for (const [name, driver] of this.#drivers) this.#lookAt(name, driver).catch(() => undefined);
   }
@@ -87,6 +90,6 @@ export class UsableDrivers {
     if (this.#problems.has(name) && this.#problems.get(name) === problem) return;
     this.#notes.set(name, cutText(problem ?? (await driver.version()), noteMaxBytes));
     this.#problems.set(name, problem);
-    if (problem !== undefined) process.stderr.write(`no driver ${name}: ${problem}\n`);
+    if (problem !== undefined) process.stderr.write(`driver ${name} is unavailable: ${problem}\n`);
   }
 }

@@ -8,19 +8,19 @@ import { RouteFollower } from './route-follower.ts';
 
 type Reach = {
   standing(): Pick<NodeStanding, 'door' | 'listensOn'>;
-  /** Services have changed so many times. */
+  /** Refreshes the routes until they reflect the given change counter. */
   wake(changes: number): void;
   close(): void;
 };
 
-/** How services are reached through this node: their published ports, and what they write. */
+/** Starts the node's service proxy, which serves published ports, tunnels and service logs. */
 export async function startReach(
   node: string,
   { nodes, workloads }: LoadedConfiguration,
   { client, ...options }: { readonly client: ClusterClient } & Omit<AgentServerOptions, 'host'>,
 ): Promise<Reach> {
   const addresses = ['127.0.0.1', ...(workloads?.allow.addresses ?? [])].map(canonicalHost);
-  // Their owner may be about to come back.
+  // Never bind a server's port, even if it is free: that server may be restarting.
   const ownPorts = new Set(Object.values(nodes).map(({ port }) => port));
   const ports = new PublishedPorts(
     ({ host, port }) => addresses.includes(canonicalHost(host)) && !ownPorts.has(port),
@@ -29,7 +29,7 @@ export async function startReach(
   const { host: named = 'localhost' } = nodes[node] ?? {};
   const host = hostName(named);
   const server = await AgentServer.start({ ...options, host }).catch((error: Error) => {
-    process.stderr.write(`others cannot reach the services of ${node}: ${error.message}\n`);
+    process.stderr.write(`other nodes cannot reach the services of ${node}: ${error.message}\n`);
     return undefined;
   });
   return {

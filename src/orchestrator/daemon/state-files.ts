@@ -8,19 +8,20 @@ import { overwrite } from '../drivers/overwrite.ts';
 import { startOf } from '../drivers/process/process-record.ts';
 import { bootId } from '../drivers/process/process-table.ts';
 
-/* What an agent leaves in the folder of its server, for the one that comes next. */
+/* Files in which an agent persists state for its successor. */
 
 /** A killed process closes its files shortly after it appears dead. */
 const lockTimeoutMs = 2000;
 
 type Owner = { readonly pid: number; readonly startedAt: string | undefined };
 
-/** Only one agent keeps the services of a server; the one of a server that was killed lives on. */
+/** Makes this process the server's only agent, killing an agent left over from a crashed server. */
 export async function takeOver(folder: string): Promise<void> {
   const path = join(folder, 'agent.json');
   const write = (owner: Owner): void => overwrite(path, JSON.stringify(owner));
   const { pid = 0, startedAt } = (readJson(path) ?? {}) as Partial<Owner>;
-  // Where we cannot write we cannot stay, and nobody but the one before would end what runs.
+  // Check that the file is writable first. If this agent killed its predecessor and then failed, no
+  // agent would remain to stop the running services.
   write({ pid, startedAt });
   const isAlive = (): boolean => startedAt !== undefined && startOf(pid) === startedAt;
   if (isAlive()) process.kill(pid, 'SIGKILL');

@@ -5,9 +5,8 @@ import { unitWorkShape } from '../spec/unit-spec.ts';
 const soon = { startMs: 0, endsAfterMs: 0, fails: '' };
 
 /**
- * Runs nothing, and says that it does: for tests, and to try a cluster out. What goes wrong stands
- * in the environment of the first service: `MOCK_START_MS`, `MOCK_ENDS_AFTER_MS`, and `MOCK_FAILS`,
- * which is `start` or `health`.
+ * Pretends to run services, for tests and demos. Faults are configured in the first service's
+ * environment: `MOCK_START_MS`, `MOCK_ENDS_AFTER_MS` and `MOCK_FAILS` (`start` or `health`).
  */
 export class MockDriver implements Driver {
   async problem(): Promise<undefined> {
@@ -18,7 +17,7 @@ export class MockDriver implements Driver {
     return 'runs nothing';
   }
 
-  /** What it says is gone with its agent. */
+  /** Mock instances exist only in memory, so there is never anything to adopt. */
   async found(): Promise<readonly (Start & Running)[]> {
     return [];
   }
@@ -26,16 +25,16 @@ export class MockDriver implements Driver {
   async start({ content }: Work, isUnwanted: AbortSignal): Promise<Running> {
     const { startMs, endsAfterMs, fails } = faultsIn(content);
     await wait(startMs, undefined, { signal: isUnwanted });
-    if (fails === 'start') throw new Error('it was to fail');
+    if (fails === 'start') throw new Error('simulated start failure');
     let end = (_: End): void => undefined;
     const ended = new Promise<End>(resolve => {
       end = resolve;
     });
-    const stop = (): void => end({ isSuccess: true, message: 'told to end' });
+    const stop = (): void => end({ isSuccess: true, message: 'stopped on request' });
     if (endsAfterMs > 0) {
-      setTimeout(() => end({ isSuccess: false, message: 'it was to end' }), endsAfterMs).unref();
+      setTimeout(() => end({ isSuccess: false, message: 'simulated crash' }), endsAfterMs).unref();
     }
-    const check = async (): Promise<string> => (fails === 'health' ? 'it was to be unwell' : '');
+    const check = async (): Promise<string> => (fails === 'health' ? 'simulated health check failure' : '');
     return { addresses: [], ended, stop, kill: stop, check };
   }
 }

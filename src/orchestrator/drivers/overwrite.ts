@@ -1,19 +1,19 @@
 import { closeSync, constants, fstatSync, openSync, writeSync } from 'node:fs';
 
-/** A page: no longer text needs more room than the first one, and the system takes it at once. */
+/** One page, so that later contents need no new disk space and are written in one step. */
 const roomBytes = 4096;
 
 /**
- * Writes a short text over the one before, and blanks up to the end. A file that is emptied first
- * is lost when we are killed in between, or when somebody else takes its room on a full disk; and
- * for a second file beside it such a disk has none.
+ * Overwrites a small file in place, padding it with spaces. Truncating first would lose the file if
+ * the process were killed or the freed space were taken, and a full disk has no space for a
+ * temporary file to rename.
  */
 export function overwrite(path: string, text: string): void {
   const file = openSync(path, constants.O_RDWR | constants.O_CREAT, 0o600);
   try {
     const { size } = fstatSync(file);
     const bytes = Buffer.alloc(Math.max(roomBytes, size, Buffer.byteLength(text)), ' ');
-    // The room first: where there is none, the text before stays whole.
+    // Extend the file first, so the old contents survive if the disk is full.
     writeAt(file, bytes.subarray(size), size);
     bytes.write(text);
     writeAt(file, bytes, 0);

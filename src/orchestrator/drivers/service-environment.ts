@@ -1,7 +1,7 @@
 import type { Work } from '../spec/driver.ts';
 import type { ServiceWork } from '../spec/unit-spec.ts';
 
-/** What a service finds in its environment, whatever runs it; `ports` are where it shall listen. */
+/** Builds a service's environment for any driver. `ports` are the ports it must listen on. */
 export function environmentFor(
   { instance, epoch }: Work,
   { name, environment, ports: known }: ServiceWork,
@@ -15,7 +15,7 @@ export function environmentFor(
     ...Object.fromEntries(listening),
     SERVICE_NAME: name,
     SERVICE_INSTANCE: instance,
-    // Greater with every start: other systems can refuse whoever shows an older one.
+    // The epoch increases with every run, so other systems can use it as a fencing token.
     SERVICE_EPOCH: String(epoch),
     SERVICE_NODE: node,
   };

@@ -2,18 +2,18 @@ import type { ServiceWork } from '../spec/unit-spec.ts';
 import { takesConnection } from './tcp-check.ts';
 
 type HealthRule = Pick<NonNullable<ServiceWork['health']>, 'intervalMs' | 'retries' | 'startMs'> & {
-  /** Until it has been well once, it is looked at more often: others wait for it. */
+  /** A shorter probe interval used until the first success, because dependents are waiting. */
   readonly eagerMs?: number;
 };
 
 const eagerUsuallyMs = 500;
-/** Of a service without a check of its own. */
+/** Applies to services that define no health check. */
 const usualRule: HealthRule = { intervalMs: 2000, retries: 2, startMs: 0, eagerMs: 100 };
 const soundAfterMs = 1000;
 
 /**
- * What is thought of a service whose health somebody looks at now and then: unwell is what was not
- * well for as long as its tries take.
+ * Tracks a service's health from periodic probes. The service becomes unhealthy once probes have
+ * kept failing for as long as the configured retries take.
  */
 export class ServiceHealth {
   readonly #rule: HealthRule;
@@ -26,7 +26,7 @@ export class ServiceHealth {
   #failedSinceMs: number | undefined;
   #verdict: string | undefined;
 
-  /** `look` resolves with '' when it is well, undefined when nobody can say, else what is wrong. */
+  /** `probe` resolves with '' if healthy, undefined if unknown, or else the failure reason. */
   constructor(rule: HealthRule, look: () => Promise<string | undefined>, now: () => number) {
     this.#rule = rule;
     this.#look = look;
@@ -34,7 +34,9 @@ export class ServiceHealth {
     this.#beganAtMs = now();
   }
 
-  /** Undefined while nothing can be said; else what is wrong, or ''. Looks when it is time. */
+  /**
+   * Probes if one is due. Returns '' if healthy, undefined if unknown, or else the failure reason.
+   */
   async check(): Promise<string | undefined> {
     const { intervalMs, eagerMs = eagerUsuallyMs } = this.#rule;
     const everyMs = this.#wasWell ? intervalMs : Math.min(intervalMs, eagerMs);
@@ -67,8 +69,8 @@ export class ServiceHealth {
 }
 
 /**
- * Without a check of its own a service is well when it takes connections there, which have to last
- * for so long; or, where it has no address, when it has run for a second.
+ * Creates the default health check. A service is healthy if it accepts a TCP connection that stays
+ * open for `holdMs` or, if it has no address, once it has run for one second.
  */
 export function usualHealth(
   address: string | undefined,
@@ -77,7 +79,7 @@ export function usualHealth(
 ): ServiceHealth {
   const beganAtMs = now();
   const hasLasted = async (): Promise<string> =>
-    now() - beganAtMs >= soundAfterMs ? '' : 'it has just begun';
+    now() - beganAtMs >= soundAfterMs ? '' : 'the service has only just started';
   const isReached = address && (() => takesConnection(address, lastsMs));
   return new ServiceHealth(usualRule, isReached || hasLasted, now);
 }

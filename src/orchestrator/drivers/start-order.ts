@@ -1,10 +1,10 @@
 import type { ServiceWork } from '../spec/unit-spec.ts';
 
-/* How the services of one unit wait for each other. */
+/* Dependency ordering for the services of one unit. */
 
 type Waiting = Pick<ServiceWork, 'name' | 'after'>;
 
-/** Each service behind those that it waits for; else as they were written. */
+/** Sorts services after their dependencies, otherwise keeping the given order. */
 export function startOrder<Service extends Waiting>(
   services: readonly Service[],
 ): readonly Service[] {
@@ -12,11 +12,11 @@ export function startOrder<Service extends Waiting>(
   const visit = (service: Service, way: readonly string[]): void => {
     const { name, after } = service;
     if (way.includes(name)) {
-      throw new Error(`the services ${[...way, name].join(', ')} wait for each other`);
+      throw new Error(`the services ${[...way, name].join(', ')} form a dependency cycle`);
     }
     for (const { service: wanted } of after) {
       const other = services.find(one => one.name === wanted);
-      if (other === undefined) throw new Error(`${name} waits for ${wanted}, which is not there`);
+      if (other === undefined) throw new Error(`${name} depends on unknown service ${wanted}`);
       if (!ordered.has(other)) visit(other, [...way, name]);
     }
     ordered.add(service);
@@ -26,8 +26,9 @@ export function startOrder<Service extends Waiting>(
 }
 
 /**
- * Others wait for its end: that is no end of the unit, unless it fails. When any other service
- * ends, the unit does: nobody would miss a server that ended well, were the rest to go on.
+ * Returns true if another service waits for this one to complete. An init service ends the unit
+ * only if it fails. Any other service ends the unit even with exit code 0, or its absence would go
+ * unnoticed.
  */
 export const isPreparation = (services: readonly Waiting[], name: string): boolean =>
   services.some(({ after }) => after.some(one => one.service === name && one.is === 'completed'));

@@ -5,22 +5,22 @@ import { parseAddress } from '../../common/addresses.ts';
 
 const connectMaxMs = 1000;
 /**
- * Some engines listen for a container themselves: they take every connection, and end it when
- * nobody is behind it.
+ * How long a connection to a container must stay open. Some engines proxy ports: they accept every
+ * connection and close it if the container is not listening.
  */
 export const connectionLastsMs = 100;
 
-/** Resolves with '' when somebody listens there, and stays for so long, else with what is wrong. */
+/** Resolves with '' if a connection opens and stays open for `holdMs`, or else with the reason. */
 export async function takesConnection(address: string, lastsMs: number): Promise<string> {
   const socket = connect({ ...parseAddress(address), timeout: connectMaxMs });
   const refuse = async (event: string, message: string): Promise<never> => {
     await once(socket, event);
     throw new Error(message);
   };
-  const closed = refuse('close', 'it ends each connection at once');
+  const closed = refuse('close', 'the connection was closed immediately');
   closed.catch(() => undefined);
   try {
-    await Promise.race([once(socket, 'connect'), refuse('timeout', 'it takes no connection')]);
+    await Promise.race([once(socket, 'connect'), refuse('timeout', 'the connection timed out')]);
     if (lastsMs > 0) await Promise.race([wait(lastsMs), once(socket, 'data'), closed]);
     return '';
   } catch (error) {
@@ -30,7 +30,7 @@ export async function takesConnection(address: string, lastsMs: number): Promise
   }
 }
 
-/** As people do: a connection that breaks with words in it ends some servers. */
+/** Closes gracefully. Closing with unread data sends a reset, which crashes some servers. */
 function hangUp(socket: Socket): void {
   socket.on('error', () => undefined);
   socket.setTimeout(connectMaxMs, () => socket.destroy());

@@ -3,8 +3,8 @@ import { join } from 'node:path';
 import type { Driver, Running } from '../spec/driver.ts';
 
 /**
- * What a server runs lies beside it, for people: `unit.json` in the folder of each instance, from
- * before its start until nothing of it runs there any more.
+ * Wraps a driver so that operators can inspect each instance's spec in `unit.json`. The file exists
+ * in the instance's directory from before the start until the instance exits.
  */
 export function keepingUnits(driver: Driver, folder: string): Driver {
   const pathOf = (instance: string): string => join(folder, instance, 'unit.json');

@@ -6,8 +6,8 @@ import { join } from 'node:path';
 export const discardedPrefix = '.discarded-';
 
 /**
- * Gone at once; but to remove what may be large takes time, in which services need us. Throws when
- * nobody may move it.
+ * Renames a path out of the way and deletes it in the background, because deleting a large tree
+ * would block the agent. Throws if the rename fails.
  */
 export function discard(path: string, folder: string): void {
   const discarded = join(folder, `${discardedPrefix}${randomUUID()}`);

@@ -7,10 +7,10 @@ import { unitWorkShape } from '../spec/unit-spec.ts';
 import { discard, discardedPrefix, removeLater } from './discard.ts';
 import { formerFilesOf, outputOf } from './log-files.ts';
 
-/* Whose output is whose, also when the log has forgotten the instance. */
+/* Maps log files to deployments and services, even after the cluster has removed the instance. */
 
 const keptMs = 7 * 24 * 60 * 60 * 1000;
-/** Of all instances that have ended; the oldest go first. */
+/** Limit on the total log size of ended instances. The oldest logs are deleted first. */
 const keptMaxBytes = 1024 * mebibyte;
 
 const recordShape = z.object({
@@ -21,7 +21,7 @@ const recordShape = z.object({
 type OutputRecord = z.output<typeof recordShape>;
 const recordPattern = /\.output\.json$/;
 
-/** Whose output somebody wants to read. */
+/** Selects the instances whose logs to read. */
 export type OutputChoice = {
   readonly deployment: string;
   readonly service?: string | undefined;
@@ -35,13 +35,13 @@ export class InstanceOutputs {
   constructor(folder: string) {
     this.#folder = folder;
     this.#records = new Map(recordsIn(folder).map(record => [record.instance, record]));
-    // The agent before may not have come to it.
+    // Finish any deletions that the previous agent left incomplete.
     for (const name of existsSync(folder) ? readdirSync(folder) : []) {
       if (name.startsWith(discardedPrefix)) removeLater(join(folder, name));
     }
   }
 
-  /** The same driver, which notes what it starts. */
+  /** Wraps a driver so that every instance it starts is recorded. */
   noting(driver: Driver): Driver {
     return {
       problem: () => driver.problem(),
@@ -54,7 +54,7 @@ export class InstanceOutputs {
     };
   }
 
-  /** The instances whose output is here. */
+  /** Returns the matching instances that have logs on this node. */
   find({ deployment, service, instance }: OutputChoice): string[] {
     return [...this.#records.values()]
       .filter(one => one.deployment === deployment)
@@ -68,10 +68,10 @@ export class InstanceOutputs {
   }
 
   /**
-   * What was written last long ago is read by nobody any more; of what has ended lately, only the
-   * output is kept.
+   * Deletes the logs of ended instances that exceed the age or size limit. For other ended
+   * instances, deletes everything except the logs.
    *
-   * @param known instances that the log still knows: they may be started again where they were.
+   * @param active instances that still exist in the cluster and may be restarted here.
    */
   sweep(known: ReadonlySet<string>): void {
     const ended = [...this.#records.keys()]
@@ -87,7 +87,7 @@ export class InstanceOutputs {
     }
   }
 
-  /** Leaves what people may still read. */
+  /** Deletes everything in the instance's directory except its log files. */
   #tidy(instance: string): void {
     const home = join(this.#folder, instance);
     const output = this.pathOf(instance);
@@ -100,7 +100,7 @@ export class InstanceOutputs {
     try {
       discard(path, this.#folder);
     } catch {
-      // It is not there; or a service has left what nobody may move.
+      // The path is missing, or the service left it without permission to rename.
       removeLater(path);
     }
   }
@@ -127,7 +127,7 @@ export class InstanceOutputs {
 
   #note({ instance, deployment, content }: Work): void {
     const services = unitWorkShape.parse(JSON.parse(content)).services.map(({ name }) => name);
-    // Names come again after a while: what the last one of this name has left is not for this one.
+    // Instance IDs are eventually reused, so delete the logs of another deployment's instance.
     const known = this.#records.get(instance);
     if (known !== undefined && known.deployment !== deployment) this.#remove(instance);
     const record: OutputRecord = { instance, deployment, services };
@@ -142,10 +142,11 @@ function recordsIn(folder: string): OutputRecord[] {
   return names.flatMap(name => {
     try {
       const record = recordShape.parse(JSON.parse(readFileSync(join(folder, name), 'utf8')));
-      // Services may write here, too, and what has ended is removed by its name.
+      // Services can write here too, and `instance` decides which directory is deleted later, so it
+      // must match the file name.
       return name === `${record.instance}.output.json` ? [record] : [];
     } catch {
-      // Half written, when the disk was full: nobody knows whose it was.
+      // Skip a record that was only partly written, for example on a full disk.
       return [];
     }
   });

@@ -13,32 +13,31 @@ import {
 import { join } from 'node:path';
 import { mebibyte } from '../../common/types.ts';
 
-/* What a service writes, in a few files that are read by people. */
+/* Rotation and reading of service log files. */
 
 const fileMaxBytes = 2 * mebibyte;
-/** More than that comes at once only from a service that floods its output. */
+/** A log grows past this between rotations only if the service floods it. */
 const copyMaxBytes = 4 * mebibyte;
 const filesKept = 5;
 const tailBytes = 8 * 1024;
 const tailLines = 20;
 
 /**
- * Begins a new file when this one is full. The service goes on writing into the same one, which is
- * emptied: what comes between the copy and that is lost, a line or two; and of a flood, all but the
- * end.
+ * Rotates a full log by copying and truncating it, because the service keeps the file open. Lines
+ * written between the two steps are lost, as is all but the last `copyMaxBytes` of a flood.
  */
 export function rotate(path: string): void {
   try {
     const { size = 0 } = statSync(path, { throwIfNoEntry: false }) ?? {};
     if (size < fileMaxBytes) return;
-    // On a full disk it grows until there is room for a copy; a flood would leave none for anybody.
+    // If the disk has no space for a copy, let the log grow, but truncate a flood regardless.
     if (keepsEnd(path) || size > copyMaxBytes) truncateSync(path);
   } catch {
-    // Somebody else has taken it away.
+    // The file was removed externally.
   }
 }
 
-/** Whether there was room for it. The former files are moved on behind that, or not at all. */
+/** Copies the log's tail to `.1`. Returns false, leaving older files as they are, if that fails. */
 function keepsEnd(path: string): boolean {
   const copy = `${path}.new`;
   try {
@@ -54,14 +53,14 @@ function keepsEnd(path: string): boolean {
   return true;
 }
 
-/** The present file of an instance; what its driver hears of it stands there. */
+/** Returns the path of an instance's current log file. */
 export const outputOf = (folder: string, instance: string): string =>
   join(folder, instance, 'output.log');
-/** The files before that, the newest first. */
+/** Returns the paths of the rotated log files, newest first. */
 export const formerFilesOf = (path: string): string[] =>
   Array.from({ length: filesKept - 1 }, (_, place) => `${path}.${place + 1}`);
 
-/** The last lines, for whoever wants to know why it has ended. */
+/** Returns the last lines of a log, for use in exit messages. */
 export const lastLines = (path: string): string =>
   readEnd(path, tailBytes)
     .toString()
@@ -72,7 +71,7 @@ export const lastLines = (path: string): string =>
     .slice(-tailLines)
     .join('\n');
 
-/** At most the last so many bytes; none when there is no such file. */
+/** Reads up to `maxBytes` from the end of a file. A missing file reads as empty. */
 export const readEnd = (path: string, maxBytes: number): Buffer =>
   readFrom(path, ({ size }) => size - maxBytes, maxBytes);
 
@@ -93,6 +92,6 @@ export function readFrom(
   }
 }
 
-/** 0: nothing ever was. */
+/** Returns the file's modification time, or 0 if it does not exist. */
 export const lastWrittenAtMs = (path: string): number =>
   statSync(path, { throwIfNoEntry: false })?.mtimeMs ?? 0;

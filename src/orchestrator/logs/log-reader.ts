@@ -4,17 +4,17 @@ import { formerFilesOf, readEnd, readFrom } from './log-files.ts';
 
 const stepMaxBytes = mebibyte;
 const fileMaxBytes = 4 * mebibyte;
-/** What is longer comes in pieces. */
+/** Longer lines are split. */
 const lineMaxBytes = 64 * 1024;
 const newline = 10;
 
-/** Reads what an instance has written, line by line, over the beginnings of new files. */
+/** Reads an instance's log line by line, following it across rotations. */
 export class OutputReader {
   readonly #path: string;
   #position = 0;
-  /** The file that was full last: another one there, and ours has been emptied. */
+  /** Inode of the newest rotated file. A change means that the current file was truncated. */
   #former: number | undefined;
-  /** The beginning of a line. */
+  /** Bytes of a line whose newline has not been read yet. */
   #rest: Buffer = Buffer.alloc(0);
 
   constructor(path: string) {
@@ -26,7 +26,7 @@ export class OutputReader {
     return `${this.#path}.1`;
   }
 
-  /** The last lines of all that there is; `more` goes on behind them. */
+  /** Returns the last `count` lines, including rotated files. `readNew` continues after them. */
   last(count: number): string[] {
     const { size = 0 } = statSync(this.#path, { throwIfNoEntry: false }) ?? {};
     const start = Math.max(0, size - fileMaxBytes);
@@ -41,7 +41,7 @@ export class OutputReader {
     return count === 0 ? [] : lines.slice(-count);
   }
 
-  /** What has come since. */
+  /** Returns the lines written since the previous read. */
   more(): string[] {
     const former = inodeOf(this.#formerPath);
     let missed: string[] = [];
@@ -55,7 +55,7 @@ export class OutputReader {
     return [...missed, ...this.#linesOf(bytes)];
   }
 
-  /** A last line that nobody has ended. */
+  /** Returns the final line if it has no trailing newline. */
   rest(): string[] {
     return this.#rest.length === 0 ? [] : [this.#rest.toString()];
   }

@@ -2,14 +2,14 @@ import { setTimeout as wait } from 'node:timers/promises';
 import type { InstanceOutputs, OutputChoice } from './instance-logs.ts';
 import { OutputReader } from './log-reader.ts';
 
-/** A line that an instance has written. */
+/** One line of an instance's log. */
 export type OutputLine = { readonly instance: string; readonly line: string };
 
 const lookEveryMs = 250;
 
 /**
- * The last lines of each instance, one JSON text a line; then what comes, when somebody follows,
- * also of instances that begin later.
+ * Streams the last lines of each instance as newline-delimited JSON. When following, it continues
+ * with new lines, including those of instances that start later.
  */
 export async function* tellOutputs(
   outputs: InstanceOutputs,
@@ -30,7 +30,7 @@ export async function* tellOutputs(
       yield written(instance, reader.more());
     }
     await wait(lookEveryMs);
-    // Whoever has gone is noticed by this alone.
+    // Yield even when idle, because the generator can only be cancelled at a yield.
     yield '';
   }
 }

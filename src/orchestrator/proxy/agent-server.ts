@@ -15,17 +15,17 @@ import { joinSockets } from './pipe-sockets.ts';
 export type AgentServerOptions = {
   readonly host: string;
   readonly outputs: InstanceOutputs;
-  /** Whether an instance that runs here listens there: nobody gets anywhere else through us. */
+  /** Returns true if a local instance listens on the address. Tunnels may go nowhere else. */
   readonly isOurs: (address: string) => boolean;
 };
 
 const connectionsMax = 2000;
-/** Of how many instances something is there. */
+/** Response header with the number of matching instances that have logs on this node. */
 export const countHeader = 'x-instances';
 
 /**
- * What other members get from this one: the output of its instances, and connections to them.
- * Whoever shows the token has read it in the log.
+ * The agent's HTTP server, which gives other members instance logs and CONNECT tunnels to
+ * instances. Callers authenticate with a token that they read from the cluster.
  */
 export class AgentServer {
   readonly door: NodeDoor;
@@ -36,7 +36,7 @@ export class AgentServer {
     this.#close = close;
   }
 
-  /** Rejects when it cannot listen there. */
+  /** Rejects if the server cannot listen on `host`. */
   static async start({ host, outputs, isOurs }: AgentServerOptions): Promise<AgentServer> {
     const token = randomBytes(18).toString('base64url');
     const server = createServer((request, response) => {

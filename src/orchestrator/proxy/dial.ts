@@ -4,17 +4,17 @@ import { connect, type Socket } from 'node:net';
 import { isLoopback, parseAddress } from '../../common/addresses.ts';
 import type { NodeDoor } from '../../machines/services/node.ts';
 
-/** Where an instance listens. */
+/** An instance address to which connections can be proxied. */
 export type Target = {
-  /** As programs of its own machine reach it. */
+  /** The address as seen from the instance's own machine. */
   readonly address: string;
-  /** Of the agent that runs it; undefined: it is our own. */
+  /** Endpoint of the agent that runs the instance, or undefined if the instance is on this node. */
   readonly door: NodeDoor | undefined;
 };
 
 const connectMaxMs = 2000;
 
-/** A connection to an instance, wherever it runs. Rejects when there is none in time. */
+/** Connects to an instance, directly or through its agent. Rejects on failure or timeout. */
 export async function openWay({ address, door }: Target): Promise<Socket> {
   const isHere = door === undefined || isLoopback(parseAddress(door.address).host);
   return isHere ? openSocket(address) : openTunnel(address, door);
@@ -31,7 +31,7 @@ async function openSocket(address: string): Promise<Socket> {
   }
 }
 
-/** Instances listen on the loopback of their machine: the agent there passes it on. */
+/** Tunnels through the remote agent, because instances listen only on their machine's loopback. */
 async function openTunnel(address: string, door: NodeDoor): Promise<Socket> {
   const { host, port } = parseAddress(door.address);
   const asking = request({
@@ -41,7 +41,7 @@ async function openTunnel(address: string, door: NodeDoor): Promise<Socket> {
   const [{ statusCode }, socket, head] = await answerTo(asking);
   if (statusCode === 200) return withHead(socket, head);
   socket.destroy();
-  throw new Error(`${door.address} does not pass on to ${address}`);
+  throw new Error(`the agent at ${door.address} refused a tunnel to ${address}`);
 }
 
 async function answerTo(asking: ClientRequest): Promise<[IncomingMessage, Socket, Buffer]> {
@@ -57,7 +57,7 @@ async function answerTo(asking: ClientRequest): Promise<[IncomingMessage, Socket
 
 export const headersFor = ({ token }: NodeDoor) => ({ authorization: `Bearer ${token}` });
 
-/** What came right behind the headers is the first that is read of it. */
+/** Pushes bytes that arrived together with the HTTP headers back onto the socket. */
 export function withHead(socket: Socket, head: Buffer): Socket {
   if (head.length > 0) socket.unshift(head);
   return socket;

@@ -11,17 +11,17 @@ import { countHeader } from './agent-server.ts';
 import { headersFor } from './dial.ts';
 
 export type LogChoice = OutputChoice & {
-  /** So many of the last lines of each instance. */
+  /** Number of most recent lines to return for each instance. */
   readonly tail: number;
-  /** And then whatever comes. */
+  /** Whether to keep streaming new lines. */
   readonly follows: boolean;
 };
 export type ServiceLogs = {
-  /** Lines as people read them: with the instance in front, when there are several. */
+  /** The log lines, prefixed with the instance ID if there are several instances. */
   readonly text: Readable;
-  /** Of how many instances something is kept. */
+  /** Number of instances that have logs. */
   readonly count: number;
-  /** Nodes that do not answer: what they keep is missing. */
+  /** Nodes that did not respond, whose logs are therefore missing. */
   readonly silent: readonly string[];
 };
 
@@ -32,7 +32,7 @@ const idleMaxMs = 10_000;
 
 class AgentTimeoutError extends Error {}
 
-/** What instances have written, wherever they run, or have run in the last days. */
+/** Collects the logs of running and recently ended instances from all agents. */
 export async function readLogs(client: ClusterClient, choice: LogChoice): Promise<ServiceLogs> {
   const doors = await doorsOf(client);
   const sources = await Promise.all(
@@ -50,7 +50,7 @@ export async function readLogs(client: ClusterClient, choice: LogChoice): Promis
   const follow = async ({ node, answer }: (typeof sources)[number]): Promise<void> => {
     await copy(answer);
     while (choice.follows && !gone.signal.aborted) {
-      // Its agent may be back: with another door, and with all that runs.
+      // Reconnect: the agent may have restarted on a new endpoint and adopted its instances.
       await wait(reopenAfterMs);
       const door = (await doorsOf(client).catch(() => doors)).get(node);
       await copy(door && (await open(door, { ...choice, tail: 0 }).catch(() => undefined)));
@@ -59,7 +59,7 @@ export async function readLogs(client: ClusterClient, choice: LogChoice): Promis
   const copyAll = async (): Promise<void> => {
     if (choice.follows) await Promise.all(sources.map(follow));
     else for (const source of sources) await copy(source.answer);
-    // Whoever read them may have left before the last ones.
+    // The reader may have disconnected before all responses were consumed.
     for (const { answer } of sources) answer?.destroy();
   };
   copyAll().then(
@@ -73,7 +73,7 @@ export async function readLogs(client: ClusterClient, choice: LogChoice): Promis
 async function doorsOf(client: ClusterClient): Promise<ReadonlyMap<string, NodeDoor>> {
   const ask = (consistency: 'lease' | 'local') =>
     client.query('services.nodes', {}, { consistency }, answerMaxMs);
-  // When nobody leads, somebody may want to know why.
+  // Fall back to a local read, so that logs stay available while there is no leader.
   const { answer } = await ask('lease').catch(() => ask('local'));
   const open = answer.nodes.flatMap(({ name, standing }) =>
     standing?.door === undefined ? [] : [[name, standing.door] as const],
@@ -90,7 +90,7 @@ async function open(door: NodeDoor, choice: LogChoice): Promise<IncomingMessage>
   }
   const { host, port } = parseAddress(door.address);
   const asked = get({ host, port, path: `/outputs?${search}`, headers: headersFor(door) });
-  // Also when the answer has begun: whoever reads that hears of it there.
+  // Errors after the response has started reach the reader through the response stream.
   asked.on('error', () => undefined);
   try {
     const signal = AbortSignal.timeout(answerMaxMs);
@@ -98,14 +98,14 @@ async function open(door: NodeDoor, choice: LogChoice): Promise<IncomingMessage>
     // A followed log may be idle indefinitely, so only TCP can detect an agent that is gone.
     asked.setSocketKeepAlive(true, idleMaxMs);
     if (answer.statusCode === 200) return answer;
-    throw new Error(`${door.address} answers with ${answer.statusCode}`);
+    throw new Error(`the agent at ${door.address} responded with HTTP ${answer.statusCode}`);
   } catch (error) {
     asked.destroy();
     throw error;
   }
 }
 
-/** Copies what agents answer, as long as somebody reads it; what breaks off has ended. */
+/** Returns a function that copies an agent's response to `text` until either side disconnects. */
 function copierTo(text: PassThrough, count: number, signal: AbortSignal, follows: boolean) {
   const names = new Set<string>();
   return async (answer: IncomingMessage | undefined): Promise<void> => {

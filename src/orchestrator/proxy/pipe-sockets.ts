@@ -1,13 +1,13 @@
 import type { Socket } from 'node:net';
 
-/** What one side has not taken for so long after the other has gone, it gets no more. */
+/** Idle timeout for flushing buffered data to one socket after the other has closed. */
 const flushMaxMs = 30_000;
-/** So a machine that has vanished is found out. */
+/** TCP keep-alive delay, which detects a peer that vanished without closing. */
 const probeAfterMs = 60_000;
 
 /**
- * Passes on what each of two connections says, and when it has said everything: the other way stays
- * open until its end. What was read of one that has gone still reaches the other.
+ * Pipes two sockets to each other, with half-close support. Data already read from a socket that
+ * closes is still delivered to the other.
  */
 export function joinSockets(one: Socket, other: Socket): void {
   for (const [from, to] of [

@@ -5,11 +5,11 @@ import { openWay, type Target } from './dial.ts';
 import { joinSockets } from './pipe-sockets.ts';
 
 const connectionsMax = 2000;
-/** So long somebody who has connected waits for an instance that takes the connection. */
+/** How long an inbound connection waits for an instance to accept it. */
 const patienceMs = 5000;
 const lookAgainMs = 50;
 
-/** Takes connections at one port, and passes each on to an instance that is well. */
+/** Listens on one published port and proxies each connection to a healthy instance. */
 export class PublishedPort {
   readonly #place: Endpoint;
   #targets: readonly Target[] = [];
@@ -24,7 +24,7 @@ export class PublishedPort {
     return this.#server?.listening === true;
   }
 
-  /** Tries to get the port, unless it has it. */
+  /** Tries to bind the port, unless it is already bound. */
   listen(): void {
     if (this.#server !== undefined) return;
     const server = createServer({ allowHalfOpen: true, pauseOnConnect: true }, socket => {
@@ -32,18 +32,18 @@ export class PublishedPort {
       this.#serve(socket).catch(() => socket.destroy());
     });
     server.maxConnections = connectionsMax;
-    // Somebody else has it: it is tried again.
+    // The port is probably in use. Reset, so that the next `listen` call tries again.
     server.on('error', () => {
       if (!server.listening) this.#server = undefined;
     });
-    // It may have been closed before it had the port.
+    // `close` may have been called while the bind was in progress.
     server.once('listening', () => {
       if (this.#server !== server) server.close();
     });
     this.#server = server.listen(this.#place);
   }
 
-  /** New connections go there from now on; those that are there stay where they are. */
+  /** Sets the targets for new connections. Existing connections are unaffected. */
   lead(targets: readonly Target[]): void {
     this.#targets = targets;
   }
@@ -61,13 +61,13 @@ export class PublishedPort {
         joinSockets(inbound, outbound);
         return;
       }
-      // The one that listened a moment ago may have gone, and we hear of the next one soon.
+      // The targets may be stale, so wait briefly for a route update.
       await wait(lookAgainMs);
     }
     inbound.resetAndDestroy();
   }
 
-  /** Each has its turn; one that takes no connection is passed over. */
+  /** Connects to the targets in round-robin order, skipping those that fail. */
   async #openAny(): Promise<Socket | undefined> {
     const targets = this.#targets;
     const first = this.#turn;

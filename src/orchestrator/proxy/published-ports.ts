@@ -2,14 +2,14 @@ import { addressText, type Endpoint } from '../../common/addresses.ts';
 import type { Target } from './dial.ts';
 import { PublishedPort } from './published-port.ts';
 
-/** Where connections to a published port go. */
+/** A published listen address and the instances that serve it. */
 export type Passage = { readonly place: Endpoint; readonly targets: readonly Target[] };
 
 const retryMs = 200;
 
 /**
- * The published ports that this node serves. Where several nodes share a machine, one of them has a
- * port, and the others try again and again to get it: so it is served whoever dies.
+ * The published ports of this node. When several nodes share a machine, one binds each port and the
+ * others keep retrying, so that they take over if it dies.
  */
 export class PublishedPorts {
   readonly #mayListen: (place: Endpoint) => boolean;
@@ -26,7 +26,7 @@ export class PublishedPorts {
     return open.map(({ place }) => place.port);
   }
 
-  /** These and no others are published now. */
+  /** Replaces the set of published ports. */
   follow(passages: readonly Passage[]): void {
     const allowed = passages.filter(({ place }) => this.#mayListen(place));
     const wanted = new Map(allowed.map(passage => [addressText(passage.place), passage]));

@@ -2,19 +2,19 @@ import { type ContainerEngine, isMissing } from './container-engine.ts';
 import { deploymentIn, filterOf, type Labels, startKeyIn } from './container-labels.ts';
 import { untilDone } from './retry.ts';
 
-/* What engines keep until somebody takes it away. */
+/* Removes containers, networks and volumes, which an engine otherwise keeps forever. */
 
 const retryMs = 250;
 
-/** Resolves once the engine has nothing with these labels any more but volumes. */
+/** Removes all containers and networks with these labels. Named volumes are kept. */
 export const removeAll = (engine: ContainerEngine, labels: Labels): Promise<void> =>
-  // It may be silent, or not done with something of it.
+  // Retry, because the engine may be unresponsive or still busy with one of the resources.
   untilDone(() => removeOnce(engine, labels), retryMs);
 
 async function removeOnce({ api }: ContainerEngine, labels: Labels): Promise<void> {
   const filter = filterOf(labels);
   const containers = await api.listContainers({ all: true, ...filter });
-  // Volumes without a name are of nobody else.
+  // `v` also removes the container's anonymous volumes, which nothing else uses.
   const removal = { force: true, v: true };
   await Promise.all(
     containers.map(({ Id }) => api.getContainer(Id).remove(removal).catch(unlessMissing)),
@@ -27,7 +27,7 @@ function unlessMissing(error: unknown): void {
   if (!isMissing(error)) throw error;
 }
 
-/** Networks of starts that have no container any more. */
+/** Removes the networks of instance runs that no longer have containers. */
 export async function removeNetworks(
   { api }: ContainerEngine,
   labels: Labels,
@@ -38,7 +38,7 @@ export async function removeNetworks(
   }
 }
 
-/** Volumes stay for the next instance, as long as there is a deployment to have one. */
+/** Removes the volumes of deleted deployments. Other volumes are kept for future instances. */
 export async function removeVolumes(
   { api }: ContainerEngine,
   labels: Labels,

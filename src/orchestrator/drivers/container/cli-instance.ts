@@ -3,18 +3,20 @@ import type { End, Running, Start } from '../../spec/driver.ts';
 
 const lookEveryMs = 2000;
 
-/** What a command knows of an instance: that it has ended, or how it is. */
+/** The result of polling an instance: how it exited, or its current health. */
 export type Sight = { readonly end: End } | { readonly problem: string | undefined };
 
 export type Commands = {
   readonly look: () => Promise<Sight>;
   readonly stop: () => Promise<unknown>;
   readonly kill: () => Promise<unknown>;
-  /** Takes away what is left of it. */
+  /** Removes the instance's remaining resources. */
   readonly remove: () => Promise<unknown>;
 };
 
-/** An instance that is run by a program of which one has to ask everything. */
+/**
+ * An instance that is controlled and polled through a CLI, such as `docker compose` or `kubectl`.
+ */
 export class CommandedInstance implements Start, Running {
   readonly instance: string;
   readonly epoch: number;
@@ -53,7 +55,7 @@ export class CommandedInstance implements Start, Running {
 
   async #untilEnded(): Promise<End> {
     for (;;) {
-      // A command that fails says nothing of the instance.
+      // A failed status command does not mean that the instance has exited.
       const sight = await this.#commands.look().catch(() => undefined);
       if (sight !== undefined && 'end' in sight) {
         this.#isOver = true;

@@ -24,7 +24,7 @@ import { untilDone } from './retry.ts';
 import { type CommandOptions, runCommand } from './run-command.ts';
 import { UnitRoom } from './unit-resources.ts';
 
-/** In the file of a project: what an agent has to know that comes later. */
+/** Metadata stored in a project's compose file, so that a later agent can adopt the project. */
 const projectShape = z.object({
   instance: z.string(),
   epoch: z.number().int(),
@@ -43,14 +43,14 @@ const stateShape = z.object({
 type ContainerState = z.output<typeof stateShape>;
 
 const filePattern = /\.compose\.json$/;
-/** It waits for all services that others need. */
+/** The timeout is long because `docker compose up` waits for all service dependencies. */
 const startMaxMs = 60 * 60 * 1000;
 const retryMs = 2000;
 const toolName = 'docker';
 const linesKept = 1000;
 const over: readonly string[] = ['exited', 'dead', 'removing'];
 
-/** Runs services by `docker compose`, where only that reaches the engine: a project each. */
+/** Runs each instance as a `docker compose` project. Used when no engine socket is reachable. */
 export class ComposeDriver implements Driver {
   readonly #options: ContainerOptions;
 
@@ -61,7 +61,7 @@ export class ComposeDriver implements Driver {
   async problem(): Promise<string | undefined> {
     try {
       await runCommand([toolName, 'compose', 'version']);
-      // The command is there, and may reach no engine.
+      // The CLI may be installed but unable to reach an engine.
       await runCommand([toolName, 'version']);
       return undefined;
     } catch (error) {
@@ -109,9 +109,9 @@ export class ComposeDriver implements Driver {
     const { networks, volumes } = room;
     const labels = deploymentLabels(home, work.deployment);
     const { pull } = allow;
-    // What services are told may be secret.
+    // The file may contain secrets in environment variables, so only its owner may read it.
     const text = composeFile({ services, networks, volumes, labels, pull, note });
-    // Half a file would be of no use to anybody.
+    // Write and rename, so a crash cannot leave a partial file.
     writeFileSync(`${path}.new`, text, { mode: 0o600 });
     renameSync(`${path}.new`, path);
     return { ...note, path };
@@ -127,7 +127,7 @@ export class ComposeDriver implements Driver {
       });
   }
 
-  /** A project of which not all has started is no instance, and is removed. */
+  /** Adopts a fully started project. A partially started one is removed. */
   async #adopt(project: Project): Promise<readonly CommandedInstance[]> {
     const states = await statesOf(project);
     const isWhole = states.filter(({ State }) => State !== 'created').length;
@@ -155,13 +155,13 @@ const compose = (
 ): Promise<string> =>
   runCommand([toolName, 'compose', '-p', project, '-f', path, ...command], options);
 
-/** Its volumes stay. */
+/** Removes the project but keeps its volumes. */
 async function remove(project: Project): Promise<void> {
   await compose(project, ['down', '--timeout', '0']);
   rmSync(project.path, { force: true });
 }
 
-/** Some versions write a list, others a line for each container. */
+/** Lists container states. Depending on its version, Compose prints a JSON array or JSON lines. */
 async function statesOf(project: Project): Promise<readonly ContainerState[]> {
   const text = (await compose(project, ['ps', '--all', '--format', 'json'])).trim();
   const list = text.startsWith('[') ? text : `[${text.split('\n').join()}]`;
@@ -194,7 +194,7 @@ async function look(
   }));
   const ended = sights.find(({ state }) => state === undefined || over.includes(state.State));
   if (ended === undefined) return { problem: await problemOf(states, addresses) };
-  // The others are no use without it.
+  // When one service exits, the rest of the unit stops too.
   if (states.some(({ State }) => !over.includes(State))) await compose(project, ['stop']);
   mkdirSync(dirname(output), { recursive: true, mode: 0o700 });
   const said = await compose(project, ['logs', '--no-color', '--tail', String(linesKept)]);
@@ -210,7 +210,7 @@ async function problemOf(
   [first]: Running['addresses'],
 ): Promise<string | undefined> {
   const unwell = states.find(({ Health }) => Health === 'unhealthy');
-  if (unwell !== undefined) return `${unwell.Service}: its health check fails`;
+  if (unwell !== undefined) return `${unwell.Service}: health check failed`;
   if (states.some(({ Health }) => Health === 'starting')) return undefined;
   return first === undefined ? '' : takesConnection(first.address, connectionLastsMs);
 }

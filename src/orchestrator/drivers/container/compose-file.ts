@@ -1,7 +1,7 @@
 import type { ContainerCreateOptions } from 'dockerode';
 import type { ServiceWork } from '../../spec/unit-spec.ts';
 
-/* What an engine would be asked for, in the words of compose. */
+/* Translates Docker API container requests into a compose file. */
 
 const conditions = {
   started: 'service_started',
@@ -20,7 +20,7 @@ export type ComposeParts = {
   readonly volumes: readonly string[];
   readonly labels: Readonly<Record<string, string>>;
   readonly pull: boolean;
-  /** For whoever finds the file. */
+  /** Metadata for a later agent that adopts the project. */
   readonly note: object;
 };
 
@@ -38,16 +38,16 @@ export function composeFile({ services, note, ...parts }: ComposeParts): string 
     networks: named(networks),
     volumes: named(volumes),
   };
-  // Compose reads `$NAME` as a variable of its own environment.
+  // Escape dollar signs, or Compose would substitute variables from its own environment.
   const escaped = JSON.stringify(file, (_, value) =>
     typeof value === 'string' ? value.replaceAll('$', '$$$$') : value,
   );
-  // Nor may it look for them in what is ours.
+  // Base64 protects the metadata from the same substitution.
   const kept = Buffer.from(JSON.stringify(note)).toString('base64');
   return JSON.stringify({ ...JSON.parse(escaped), 'x-gossip-raft': kept });
 }
 
-/** What stands in a file as its `note`. */
+/** Extracts the metadata that `composeFile` embedded. */
 export const noteIn = (text: string): unknown =>
   JSON.parse(Buffer.from(JSON.parse(text)['x-gossip-raft'], 'base64').toString());
 
@@ -85,7 +85,7 @@ function serviceOf(
       start_period: `${health.startMs}ms`,
       retries: health.retries,
     },
-    // The engine chooses the port of this machine.
+    // The engine picks a free host port.
     ports: ports.map(port => `127.0.0.1::${port}`),
     volumes: Mounts.map(({ Type, Source, Target, ReadOnly }) => ({
       ...{ type: Type, source: Source, target: Target, read_only: ReadOnly },

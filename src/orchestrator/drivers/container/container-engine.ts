@@ -1,38 +1,40 @@
 import { existsSync } from 'node:fs';
 import type Docker from 'dockerode';
 
-/** Without a word from the engine; what it streams is asked for again. */
+/** Socket idle timeout for engine requests. Log streams that time out are reopened. */
 const silenceMaxMs = 30_000;
 
-/** What speaks the API of Docker's engine on this machine. */
+/** A local container engine that implements the Docker Engine API. */
 export type ContainerEngine = {
   readonly api: Docker;
   readonly socketPath: string;
   readonly version: string;
-  /** It leaves a process behind for minutes with each command that is run in a container. */
+  /**
+   * Podman needs special handling: each exec in a container leaves a process behind for minutes.
+   */
   readonly isPodman: boolean;
 };
 
-/** Where engines listen; one that is named is the only one. */
+/** Returns the socket paths to try. DOCKER_HOST, if set, replaces the defaults. */
 export function engineSockets(environment: NodeJS.ProcessEnv): readonly string[] {
   const { DOCKER_HOST: named = '', XDG_RUNTIME_DIR: own } = environment;
-  // Others are on another machine: the ports and paths of their containers would be, too.
+  // Only Unix sockets are supported: a remote engine's ports and paths are on another machine.
   if (named !== '') return named.startsWith('unix://') ? [named.slice('unix://'.length)] : [];
   const ofUser = own === undefined ? [] : [`${own}/podman/podman.sock`];
   return ['/var/run/docker.sock', '/run/podman/podman.sock', ...ofUser];
 }
 
-/** Where any engine may listen, whichever is used. */
+/** Returns every path where an engine might listen, including those not in use. */
 export const allSockets = (environment: NodeJS.ProcessEnv): readonly string[] => [
   ...engineSockets(environment),
   ...engineSockets({ ...environment, DOCKER_HOST: '' }),
 ];
 
-/** The first engine that answers. */
+/** Returns the first engine that responds. */
 export async function findEngine(sockets: readonly string[]): Promise<ContainerEngine | undefined> {
   const there = sockets.filter(path => existsSync(path));
   if (there.length === 0) return undefined;
-  // 25 packages that most servers never need.
+  // Load dockerode lazily: it pulls in 25 packages that most servers never need.
   const { default: Api } = await import('dockerode');
   for (const socketPath of there) {
     const api = new Api({ socketPath, timeout: silenceMaxMs });
@@ -42,7 +44,7 @@ export async function findEngine(sockets: readonly string[]): Promise<ContainerE
       const version = `${isPodman ? 'podman' : 'Docker'} ${Version}`;
       return { api, socketPath, version, isPodman };
     } catch {
-      // A socket that its engine has left behind.
+      // The socket is stale; try the next one.
     }
   }
   return undefined;
@@ -51,10 +53,10 @@ export async function findEngine(sockets: readonly string[]): Promise<ContainerE
 const statusOf = (error: unknown): number | undefined =>
   (error as { statusCode?: number }).statusCode;
 export const isMissing = (error: unknown): boolean => statusOf(error) === 404;
-/** The engine has refused it; else nobody knows what became of it. */
+/** Returns true if the engine responded with an error. Otherwise the outcome is unknown. */
 export const isAnswer = (error: unknown): boolean => statusOf(error) !== undefined;
 
-/** What the engine itself says, without the words around it. */
+/** Returns the engine's own error message, without dockerode's prefix. */
 export const engineMessage = (error: unknown): string => {
   const { json, message } = error as Error & { json?: { message?: string } };
   return json?.message ?? message;

@@ -6,11 +6,11 @@ import type { ContainerEngine } from './container-engine.ts';
 
 type Health = NonNullable<ServiceWork['health']>;
 
-const failure = 'its health check fails';
+const failure = 'health check failed';
 
 /**
- * Runs the command of a health check in the container, never twice at a time: one that does not end
- * would fill it.
+ * Creates a probe that runs the health check command in the container. Only one check runs at a
+ * time, so hung checks cannot pile up.
  */
 export function commandHealth(
   engine: ContainerEngine,
@@ -23,12 +23,12 @@ export function commandHealth(
   let running: Promise<string | undefined> | undefined;
   return () => {
     running ??= look()
-      // The engine is silent: that says nothing of the service.
+      // An unresponsive engine does not mean that the service is unhealthy.
       .catch(() => undefined)
       .finally(() => {
         running = undefined;
       });
-    return Promise.race([running, wait(timeoutMs, 'its health check takes too long')]);
+    return Promise.race([running, wait(timeoutMs, 'health check timed out')]);
   };
 }
 
@@ -40,7 +40,7 @@ async function runIn(container: Container, command: readonly string[]): Promise<
   return ExitCode === 0 ? '' : failure;
 }
 
-/** It knows the command from the container; commands of others keep a process for five minutes. */
+/** Uses Podman's health check endpoint, since an exec leaves a process behind for five minutes. */
 function askPodman({ api }: ContainerEngine, { id }: Container): Promise<string> {
   const path = `/v4.0.0/libpod/containers/${id}/healthcheck`;
   const request = { path, method: 'GET', statusCodes: { 200: true } };

@@ -3,13 +3,13 @@ import { z } from 'zod';
 import type { Start, Work } from '../../spec/driver.ts';
 import { type ServiceWork, serviceWorkShape } from '../../spec/unit-spec.ts';
 
-/* Whose a container is: the engine remembers, whoever is started again meanwhile. */
+/* Labels record who owns a container. The engine stores them, so they survive agent restarts. */
 
-/** Several servers, also of several clusters, may share an engine. */
+/** Identifies the owning agent. Servers of several clusters may share one engine. */
 export type Home = {
   readonly cluster: string;
   readonly node: string;
-  /** Of the agent: two clusters may have the same name. */
+  /** The agent's directory, which distinguishes clusters with the same name. */
   readonly folder: string;
 };
 
@@ -29,7 +29,7 @@ export const deploymentLabels = (home: Home, deployment: string): Labels => ({
   [name('deployment')]: deployment,
 });
 
-/** What tells one start of an instance from all others. */
+/** Returns the labels that uniquely identify one run of an instance. */
 export const startLabels = (home: Home, { instance, epoch }: Start): Labels => ({
   ...homeLabels(home),
   [name('instance')]: instance,
@@ -42,13 +42,15 @@ export const workLabels = (home: Home, work: Work): Labels => ({
   [name('unit')]: work.unit,
 });
 
-/** With all that is needed to look after it; what nobody else shall read is left out. */
+/**
+ * Stores the service spec needed to adopt a container, without the fields that may hold secrets.
+ */
 export const serviceLabels = (service: ServiceWork, serviceCount: number): Labels => ({
   [name('service')]: JSON.stringify({ ...service, environment: {}, files: [], labels: {} }),
   [name('serviceCount')]: String(serviceCount),
 });
 
-/** How an engine is asked for all that has these labels. */
+/** Builds an engine list filter that matches resources with all of these labels. */
 export const filterOf = (labels: Labels): { filters: { label: string[] } } => ({
   filters: { label: Object.entries(labels).map(([label, value]) => `${label}=${value}`) },
 });
@@ -61,7 +63,7 @@ const labelled = z.object({
 });
 export type Labelled = Start & { readonly service: ServiceWork; readonly serviceCount: number };
 
-/** Undefined: it has labels of ours that no version of this program has given. */
+/** Parses a container's `gossip-raft.` labels. Returns undefined if they are malformed. */
 export function readLabels(labels: Labels): Labelled | undefined {
   const own = Object.entries(labels).filter(([label]) => label.startsWith(prefix));
   try {
@@ -73,13 +75,13 @@ export function readLabels(labels: Labels): Labelled | undefined {
   }
 }
 
-/** The same for all that belongs to one start of an instance. */
+/** Returns a key shared by all resources of one run of an instance. */
 export const startKeyIn = (labels: Labels): string =>
   `${labels[name('instance')]} ${labels[name('epoch')]}`;
 
 export const deploymentIn = (labels: Labels): string | undefined => labels[name('deployment')];
 
-/** People read the words; the rest keeps apart what other servers call alike. */
+/** Builds a readable resource name, with a hash suffix that avoids clashes between servers. */
 export function nameFor(home: Home, ...words: readonly (string | number)[]): string {
   const place = createHash('sha256').update(JSON.stringify(home)).digest('hex').slice(0, 8);
   return [...words, place].join('.');

@@ -2,13 +2,13 @@ import type { ContainerCreateOptions, MountSettings } from 'dockerode';
 import { mebibyte } from '../../../common/types.ts';
 import type { ServiceWork } from '../../spec/unit-spec.ts';
 
-/* What an engine is asked for: a container that may do no more than its service needs. */
+/* Builds the Docker API request for a least-privilege container. */
 
 const processesMax = 512;
-/** Of a second, and of the time of a processor. */
+/** Converts milliseconds to nanoseconds, and also milli-CPUs to nano-CPUs. */
 const nanosecondsPerMs = 1e6;
 const memoryFolderOptions = 'rw,nosuid,nodev,size=64m';
-/** What it says is copied by its agent; the engine's own copy must not fill the disk. */
+/** The agent copies the container's logs, so the engine's own copy is kept small. */
 const logs = { Type: 'json-file', Config: { 'max-size': '2m', 'max-file': '2' } };
 const host = '127.0.0.1';
 
@@ -16,12 +16,12 @@ export type ContainerSurroundings = {
   readonly name: string;
   readonly labels: Readonly<Record<string, string>>;
   readonly environment: Readonly<Record<string, string>>;
-  /** Names of the engine; the first is there from the beginning. */
+  /** Network names as known to the engine. The first is attached when the container is created. */
   readonly networks: readonly string[];
-  /** Of volumes and paths: what stands for them here. */
+  /** Resolves a mount to an engine volume name or a host path. */
   readonly sourceOf: (mount: ServiceWork['mounts'][number]) => string;
   readonly pathOf: (file: string) => string;
-  /** The engine knows how to look whether it is well, and is asked to. */
+  /** Whether to register the health check command with the engine. */
   readonly hasHealthCommand: boolean;
 };
 
@@ -63,7 +63,7 @@ export function containerRequest(
     HostConfig: {
       ...limitsOf(service),
       ...(network === undefined ? {} : { NetworkMode: network }),
-      // The engine chooses: a port that somebody has would cost its owner the connection to it.
+      // The engine picks a free host port. Binding one that is in use would hijack its traffic.
       PortBindings: Object.fromEntries(
         ports.map(port => [`${port}/tcp`, [{ HostIp: host, HostPort: '' }]]),
       ),
@@ -86,10 +86,10 @@ const limitsOf = ({ memoryMib, cpuMille, isReadOnly, hasInit }: ServiceWork) => 
   Privileged: false,
   CapDrop: ['ALL'],
   SecurityOpt: ['no-new-privileges'],
-  // Without any right, a server could not listen on port 80 of its own network.
+  // With all capabilities dropped, the service needs this to bind port 80 in its own namespace.
   Sysctls: { 'net.ipv4.ip_unprivileged_port_start': '0' },
   PidsLimit: processesMax,
-  // As much with swap as without: it would only die more slowly.
+  // Allow no swap, which would only delay the out-of-memory kill.
   ...(memoryMib === 0 ? {} : { Memory: memoryMib * mebibyte, MemorySwap: memoryMib * mebibyte }),
   ...(cpuMille === 0 ? {} : { NanoCpus: cpuMille * nanosecondsPerMs }),
   ReadonlyRootfs: isReadOnly,

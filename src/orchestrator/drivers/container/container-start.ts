@@ -8,12 +8,12 @@ import { type Home, nameFor, serviceLabels, workLabels } from './container-label
 import { containerRequest } from './container-request.ts';
 import type { UnitRoom } from './unit-resources.ts';
 
-/** What containers may be made of, and see. */
+/** The images and host paths that containers may use. */
 export type ContainerAllowance = {
   readonly images: readonly string[];
-  /** Files and folders of this server. */
+  /** Host files and directories that may be mounted. */
   readonly mounts: readonly string[];
-  /** Whether the engine may fetch an image that it does not have. */
+  /** Whether the engine may pull missing images. */
   readonly pull: boolean;
 };
 
@@ -22,7 +22,7 @@ export type UnitStart = {
   readonly allow: ContainerAllowance;
   readonly work: Work;
   readonly room: UnitRoom;
-  /** Of the whole unit. */
+  /** Number of services in the unit. */
   readonly serviceCount: number;
 };
 type ContainerStart = UnitStart & {
@@ -46,7 +46,7 @@ export async function startContainer(
   return container;
 }
 
-/** Refuses what is not allowed. */
+/** Builds a container request. Throws if the image or a host path is not allowed. */
 export function requestFor(
   service: ServiceWork,
   { home, allow, work, room, serviceCount }: UnitStart,
@@ -56,7 +56,7 @@ export function requestFor(
   const { image, ports } = service;
   if (image === undefined) throw new Error('a container needs an image');
   if (!isImageAllowed(image, allow.images))
-    throw new Error(`the image ${image} is not allowed here`);
+    throw new Error(`the image ${image} is not allowed on this server`);
   const sockets = [...allSockets(process.env), ...(socketPath === undefined ? [] : [socketPath])];
   const pathOf = (path: string): string => allowedPath(path, allow.mounts, sockets);
   return containerRequest(service, {
@@ -81,7 +81,7 @@ async function create(
   }
   const { Image: image = '' } = request;
   if (!allow.pull) {
-    throw new Error(`the image ${image} is not on this server, which may not fetch any`);
+    throw new Error(`the image ${image} is not on this server, and pulling images is disabled`);
   }
   for await (const _ of await api.pull(image)) isUnwanted.throwIfAborted();
   return api.createContainer(request);

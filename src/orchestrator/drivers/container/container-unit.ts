@@ -10,7 +10,7 @@ const pollMs = 100;
 const removalMaxMs = 10_000;
 const signalBase = 128;
 
-/** The containers of one instance, in the order of their start: they live and end together. */
+/** The containers of one instance, in start order. When one exits, the others are stopped. */
 export class ContainerUnit implements Start, Running {
   readonly instance: string;
   readonly epoch: number;
@@ -19,7 +19,7 @@ export class ContainerUnit implements Start, Running {
   readonly #output: string;
   #isUnwanted = false;
 
-  /** `remove` takes away what is left of it. */
+  /** `remove` is called after exit to delete the unit's containers and networks. */
   constructor(
     { instance, epoch }: Start,
     containers: readonly ServiceContainer[],
@@ -55,7 +55,7 @@ export class ContainerUnit implements Start, Running {
     return verdicts.includes(undefined) ? undefined : '';
   }
 
-  /** Whoever needs others ends before them. */
+  /** Stops the containers in reverse order, so dependents stop before their dependencies. */
   async #stopAll(): Promise<void> {
     for (const one of this.#servers.toReversed()) await one.stop();
   }
@@ -64,34 +64,34 @@ export class ContainerUnit implements Start, Running {
     const first = await Promise.race(
       this.#servers.map(async ({ service, ended }) => ({ service, code: await ended })),
     );
-    // They were no use without it.
+    // When one service exits, the rest of the unit stops too.
     if (!this.#isUnwanted) await this.#stopAll();
     await Promise.all(this.#servers.map(({ ended }) => ended));
     const how = this.#isUnwanted ? exitText(first.code) : endText(first.service, first.code);
     const who = this.#servers.length > 1 ? `${first.service.name}: ` : '';
     const message = `${who}${how}\n${lastLines(this.#output)}`.trimEnd();
-    // Nothing of it runs: that must not wait for an engine that has fallen silent.
+    // All containers have exited, so an unresponsive engine must not delay the exit report.
     await Promise.race([remove(), wait(removalMaxMs, undefined, { ref: false })]);
     return { isSuccess: first.code === 0, message };
   }
 }
 
-/** How a container has ended that nobody wanted to end. */
+/** Describes an unexpected container exit. */
 export const endText = ({ memoryMib }: ServiceWork, code: number | undefined): string =>
-  // Engines see it for themselves only now and then.
+  // Engines do not report out-of-memory kills reliably, so infer them from SIGKILL.
   code === signalBase + constants.signals.SIGKILL && memoryMib > 0
     ? `${exitText(code)}, most likely over its memory limit of ${memoryMib} MiB`
     : exitText(code);
 
 function exitText(code: number | undefined): string {
-  if (code === undefined) return 'somebody has removed its container';
+  if (code === undefined) return 'the container was removed externally';
   const signal = Object.entries(constants.signals).find(
     ([, number]) => number === code - signalBase,
   );
   return signal === undefined ? `exit code ${code}` : `exit code ${code}, killed by ${signal[0]}`;
 }
 
-/** Waits for those that have to come first. Rejects when one of them never gets so far. */
+/** Waits for a service's dependencies. Rejects if one exits without meeting its condition. */
 export async function untilReady(
   { after }: ServiceWork,
   started: readonly ServiceContainer[],
@@ -115,5 +115,5 @@ async function hasReached(
   if (is === 'started') return true;
   if (exit === undefined) return is === 'healthy' && (await container.check()) === '';
   if (is === 'completed' && exit.code === 0) return true;
-  throw new Error(`${service.name}, for which others wait: ${endText(service, exit.code)}`);
+  throw new Error(`dependency ${service.name} failed: ${endText(service, exit.code)}`);
 }

@@ -11,8 +11,8 @@ type Way = { readonly name: string; readonly driver: Driver };
 const byCommand = 'docker compose';
 
 /**
- * Runs services as containers: by the socket of an engine, or where none answers, by the command
- * `docker compose`.
+ * Runs services as containers through an engine's socket, falling back to the `docker compose` CLI
+ * if no socket responds.
  */
 export class DockerDriver implements Driver {
   readonly #options: ContainerOptions;
@@ -34,7 +34,9 @@ export class DockerDriver implements Driver {
     return typeof way === 'string' ? way : way.driver.version();
   }
 
-  /** An engine that is silent, and had containers of ours, may have them still. */
+  /**
+   * Rejects if a previously used engine is unreachable, since it may still be running containers.
+   */
   async found(): Promise<readonly (Start & Running)[]> {
     if (!existsSync(this.#usedPath)) return [];
     const way = await this.#find();
@@ -52,16 +54,19 @@ export class DockerDriver implements Driver {
     return way.driver.start(work, isUnwanted);
   }
 
-  /** Or why there is none. Where containers may run, no other way is looked for. */
+  /**
+   * Returns a backend, or the reason none is available. While containers may exist, only the
+   * backend that started them is considered.
+   */
   async #find(): Promise<Way | string> {
     const used = this.#usedWay;
     const sockets = used === undefined ? engineSockets(process.env) : [used];
     const engine = await findEngine(sockets);
     if (engine !== undefined)
       return this.#take(engine.socketPath, () => new EngineDriver(engine, this.#options));
-    const silence = `no container engine answers at ${sockets.join(', ') || 'DOCKER_HOST'}`;
+    const silence = `no container engine responds at ${sockets.join(', ') || 'DOCKER_HOST'}`;
     if (used !== undefined && used !== byCommand) {
-      return `${silence}, which may run services; start it, or remove ${this.#usedPath}`;
+      return `${silence}, which may still run services; start it, or remove ${this.#usedPath}`;
     }
     const driver = new ComposeDriver(this.#options);
     const problem = await driver.problem();
@@ -77,7 +82,7 @@ export class DockerDriver implements Driver {
     return join(this.#options.home.folder, 'containers');
   }
 
-  /** Undefined as well when the disk had no room for it. */
+  /** Undefined if no backend was recorded, or if a full disk left the marker file empty. */
   get #usedWay(): string | undefined {
     try {
       return readFileSync(this.#usedPath, 'utf8').trim() || undefined;

@@ -21,7 +21,7 @@ import { UnitRoom } from './unit-resources.ts';
 export type ContainerOptions = {
   readonly home: Home;
   readonly allow: ContainerAllowance;
-  /** Whether the log knows the deployment; rejects when nobody can say. */
+  /** Checks whether the deployment exists. Rejects if the cluster cannot be queried. */
   readonly hasDeployment: (name: string) => Promise<boolean>;
 };
 
@@ -33,10 +33,10 @@ type FollowedService = {
 };
 
 const volumesEveryMs = 60 * 60 * 1000;
-/** A removed deployment is known until the log has heard of the end of its last instance. */
+/** Cleanup is delayed because a removed deployment exists until its last exit report commits. */
 const volumesAfterMs = 5000;
 
-/** Runs services as containers, by the API of an engine on this machine. */
+/** Runs services as containers through the API of a local engine. */
 export class EngineDriver implements Driver {
   readonly #engine: ContainerEngine;
   readonly #options: ContainerOptions;
@@ -76,7 +76,7 @@ export class EngineDriver implements Driver {
     const order = startOrder(unit.services);
     const room = new UnitRoom(home, work, unit);
     const start = { engine, home, allow, work, room, serviceCount: order.length, isUnwanted };
-    // Before anything is made: all of it is allowed, or nothing starts.
+    // Check every service against the allow list before creating anything.
     for (const service of order) requestFor(service, start, engine);
     const started: ServiceContainer[] = [];
     try {
@@ -95,7 +95,7 @@ export class EngineDriver implements Driver {
     }
   }
 
-  /** What was not started to its last container is no instance, and is removed. */
+  /** Adopts a fully started unit. A partially started one is removed. */
   async #adopt(infos: readonly ContainerInfo[]): Promise<readonly ContainerUnit[]> {
     const { api } = this.#engine;
     const known = infos.flatMap(({ Id, Labels, State }) => {
@@ -137,7 +137,7 @@ export class EngineDriver implements Driver {
 
   #removeVolumes(): void {
     const { home, hasDeployment } = this.#options;
-    // Who cannot be asked now is asked another time.
+    // If the engine or the cluster is unavailable, the next periodic cleanup tries again.
     removeVolumes(this.#engine, homeLabels(home), hasDeployment).catch(() => undefined);
   }
 }

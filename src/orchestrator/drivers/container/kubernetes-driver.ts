@@ -40,7 +40,7 @@ const kubectl = (
   options?: Parameters<typeof runCommand>[1],
 ): Promise<string> => runCommand(['kubectl', ...args], options);
 
-/** Runs services in a Kubernetes cluster, which restarts them itself: a Deployment per instance. */
+/** Runs each instance as a Kubernetes Deployment. Kubernetes restarts the containers itself. */
 export class KubernetesDriver implements Driver {
   readonly #options: ManifestOptions;
 
@@ -70,7 +70,7 @@ export class KubernetesDriver implements Driver {
   async start(work: Work, isUnwanted: AbortSignal): Promise<Running> {
     const manifest = manifestOf(work, this.#options);
     const { name } = manifest.metadata;
-    // Of a node that is gone with its machine the last start would run on for ever.
+    // Delete earlier runs first: if their node was lost, they would otherwise run forever.
     await kubectl(['delete', 'deployments', '--selector', othersOf(manifest), ...thoroughly]);
     try {
       await kubectl(['apply', '--filename', '-'], { input: JSON.stringify(manifest) });
@@ -98,7 +98,7 @@ const thoroughly = ['--ignore-not-found', '--cascade=foreground', '--wait'];
 const remove = (name: string): Promise<string> =>
   kubectl(['delete', 'deployment', name, ...thoroughly]);
 
-/** What the cluster has started of the same instance before, on whatever node. */
+/** Builds a selector for every run of the same instance, whichever node started it. */
 function othersOf({ metadata }: ReturnType<typeof manifestOf>): string {
   const labels: Readonly<Record<string, string>> = metadata.labels;
   const shared = ['cluster', 'instance'].map(label => `${labelPrefix}${label}`);
@@ -127,7 +127,7 @@ async function follow({ metadata, spec }: KubernetesDeployment): Promise<Command
   return new CommandedInstance(start, addresses, {
     look: async () => {
       if (!(await hasMoved())) return look(name);
-      // Nobody would reach it: the log knows one address of each start.
+      // The new pod would be unreachable, because the cluster records a run's address only once.
       await end();
       return { end: { isSuccess: false, message: 'Kubernetes has replaced its pod' } };
     },
@@ -137,10 +137,10 @@ async function follow({ metadata, spec }: KubernetesDeployment): Promise<Command
   });
 }
 
-/** Where the pods of a start are: one, or two while it is replaced. */
+/** Returns the pod IPs of a run. There may be two while a pod is being replaced. */
 async function hostsOf({ instance, epoch }: Start): Promise<readonly (string | undefined)[]> {
   const selector = `${labelPrefix}instance=${instance},${labelPrefix}epoch=${epoch}`;
-  // Others have ended, and keep their addresses.
+  // Select only running pods, because terminated pods still report their IPs.
   const wanted = ['--selector', selector, '--field-selector', 'status.phase=Running'];
   const pods = await kubectl(['get', 'pods', ...wanted, '--output', 'json']);
   return listShape(podShape)
@@ -151,9 +151,9 @@ async function hostsOf({ instance, epoch }: Start): Promise<readonly (string | u
 async function look(name: string): Promise<Sight> {
   const wanted = ['deployment', name, '--ignore-not-found', '--output', 'json'];
   const text = (await kubectl(['get', ...wanted])).trim();
-  if (text === '') return { end: { isSuccess: false, message: 'its Deployment was deleted' } };
+  if (text === '') return { end: { isSuccess: false, message: 'the Kubernetes Deployment was deleted' } };
   const { status } = deploymentShape.parse(JSON.parse(text));
   return {
-    problem: status.availableReplicas > 0 ? '' : 'Kubernetes says that it is not available',
+    problem: status.availableReplicas > 0 ? '' : 'the Kubernetes Deployment is not available',
   };
 }

@@ -7,14 +7,14 @@ import { type Home, nameFor } from './container-labels.ts';
 export type ManifestOptions = { readonly home: Home; readonly images: readonly string[] };
 
 export const labelPrefix = 'gossip-raft/';
-/** Of the pod: folders in memory lie in it, each in one of its own. */
+/** The pod's in-memory volume. Each tmpfs mount is a separate subdirectory of it. */
 const memoryVolume = 'memory';
 const memoryVolumeSize = '64Mi';
 export const millisecondsPerSecond = 1000;
-/** It counts in whole ones, from 1. */
+/** Kubernetes takes durations in whole seconds, with a minimum of 1. */
 const secondsOf = (ms: number): number => Math.max(1, Math.ceil(ms / millisecondsPerSecond));
 
-/** What Kubernetes is asked for: containers that may do no more than their services need. */
+/** Builds the Deployment manifest for an instance, with least-privilege containers. */
 export function manifestOf(work: Work, { home, images }: ManifestOptions) {
   const { services } = unitWorkShape.parse(JSON.parse(work.content));
   const name = nameFor(home, work.instance, work.epoch)
@@ -22,7 +22,7 @@ export function manifestOf(work: Work, { home, images }: ManifestOptions) {
     .replaceAll(/[^a-z0-9]/g, '-');
   const { cluster, node } = home;
   const labels = {
-    // Labels may hold less than names of clusters.
+    // Hash the cluster name, which may not be a valid label value.
     [`${labelPrefix}cluster`]: nameFor({ cluster, node: '', folder: '' }),
     [`${labelPrefix}home`]: nameFor(home),
     [`${labelPrefix}instance`]: work.instance,
@@ -59,9 +59,9 @@ function containerOf(
   { node, images }: { readonly node: string; readonly images: readonly string[] },
 ): object {
   const { name, image = '', entrypoint, command, ports, mounts, files, after } = service;
-  if (!isImageAllowed(image, images)) throw new Error(`the image ${image} is not allowed here`);
+  if (!isImageAllowed(image, images)) throw new Error(`the image ${image} is not allowed on this server`);
   if (mounts.length + files.length + after.length > 0) {
-    throw new Error(`${name}: services in Kubernetes have no volumes and files, nor an order`);
+    throw new Error(`${name}: the Kubernetes driver does not support volumes, secrets, configs or depends_on`);
   }
   const { memoryMib, cpuMille, workingFolder, memoryFolders } = service;
   const limits = {
@@ -90,7 +90,7 @@ function containerOf(
   };
 }
 
-/** What fails at the beginning only keeps it from being ready: it needs no time of grace. */
+/** A failing readiness probe never restarts the container, so no start period is needed. */
 const probeOf = ({ health }: ServiceWork): object =>
   health === undefined
     ? {}
@@ -107,7 +107,7 @@ function userOf({ name, user }: ServiceWork): object {
   if (user === undefined) return {};
   const [, runAsUser, runAsGroup] = /^(\d+)(?::(\d+))?$/.exec(user) ?? [];
   if (runAsUser === undefined) {
-    throw new Error(`${name}: Kubernetes knows users by their numbers, and not ${user}`);
+    throw new Error(`${name}: Kubernetes requires a numeric user ID, got ${user}`);
   }
   return {
     runAsUser: Number(runAsUser),

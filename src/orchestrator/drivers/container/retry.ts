@@ -1,6 +1,6 @@
 import { setTimeout as wait } from 'node:timers/promises';
 
-/** Again and again until it is done: what was not taken away may run. */
+/** Retries without limit. Cleanup must not give up, since a leftover container may be running. */
 export async function untilDone(run: () => Promise<unknown>, retryMs: number): Promise<void> {
   for (;;) {
     try {

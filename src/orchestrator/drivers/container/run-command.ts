@@ -12,21 +12,21 @@ export type CommandOptions = {
   readonly signal?: AbortSignal;
 };
 
-/** What a program says, without a shell in between; rejects with its own words when it fails. */
+/** Runs a program without a shell and returns its stdout. On failure, rejects with its stderr. */
 export async function runCommand(
   [program = '', ...args]: readonly string[],
   { input = '', timeoutMs = commandMaxMs, signal }: CommandOptions = {},
 ): Promise<string> {
   const options = { timeout: timeoutMs, maxBuffer: outputMaxBytes, ...(signal && { signal }) };
   const running = execute(program, args, options);
-  // It may end without having read it.
+  // Ignore EPIPE: the program may exit without reading its input.
   running.child.stdin?.on('error', () => undefined).end(input);
   try {
     return (await running).stdout;
   } catch (error) {
     signal?.throwIfAborted();
     const { stderr = '', message, killed } = error as Error & { stderr?: string; killed?: boolean };
-    const why = killed === true ? `no answer within ${timeoutMs} ms` : stderr.trim() || message;
+    const why = killed === true ? `timed out after ${timeoutMs} ms` : stderr.trim() || message;
     throw new Error(`${program}: ${why.split('\n').slice(-3).join(' ')}`);
   }
 }

@@ -21,17 +21,20 @@ export type Followed = {
   readonly engine: ContainerEngine;
   readonly service: ServiceWork;
   readonly container: Container;
-  /** Where people read what it says; several services share it. */
+  /** Path of the log file, which all services of the instance share. */
   readonly output: string;
   readonly isAlone: boolean;
-  /** What it has said before stands there already. */
+  /** Output up to this Unix time is already in the log file. */
   readonly copiedUntilMs: number;
 };
 
-/** A container that was started, whoever did it, until it has ended. */
+/** Monitors a started or adopted container until it exits. */
 export class ServiceContainer {
   readonly service: ServiceWork;
-  /** With its exit code; undefined when somebody has removed it. A silent engine ends nothing. */
+  /**
+   * Resolves with the exit code, or undefined if the container was removed externally. Stays
+   * pending while the engine is unresponsive.
+   */
   readonly ended: Promise<number | undefined>;
   readonly addresses: Running['addresses'];
   readonly #container: Container;
@@ -54,7 +57,7 @@ export class ServiceContainer {
     return new ServiceContainer(options, await options.container.inspect());
   }
 
-  /** Undefined as long as it runs, as far as anybody knows. */
+  /** Undefined until the container is known to have exited. */
   get exit(): { readonly code: number | undefined } | undefined {
     return this.#exit;
   }
@@ -72,7 +75,9 @@ export class ServiceContainer {
     await this.kill();
   }
 
-  /** Again and again: the engine may be about to start it, or be silent. */
+  /**
+   * Sends SIGKILL until the container exits: it may still be starting, or the engine may be down.
+   */
   async kill(): Promise<void> {
     while (this.#exit === undefined) {
       await this.#hasTaken('SIGKILL');
@@ -80,7 +85,7 @@ export class ServiceContainer {
     }
   }
 
-  /** Whether there is nothing more to say: the engine refuses when it runs no more. */
+  /** Returns true if no retry is needed. An error response means the container is not running. */
   async #hasTaken(signal: string): Promise<boolean> {
     try {
       await this.#container.kill({ signal });
@@ -90,7 +95,9 @@ export class ServiceContainer {
     }
   }
 
-  /** What it says ends when it does: an engine tells nothing sooner, and nothing more surely. */
+  /**
+   * The end of the log stream is the earliest and most reliable sign that a container has exited.
+   */
   async #untilEnded(): Promise<number | undefined> {
     for (;;) {
       await this.#copyOutput().catch(() => undefined);
@@ -128,13 +135,13 @@ export class ServiceContainer {
           appendFileSync(output, text, { mode: 0o600 });
           this.#copiedUntilMs = Date.now();
         } catch {
-          // On a full disk it is lost; whatever else runs here needs this process.
+          // Drop the output if the disk is full. Other services depend on the agent staying up.
         }
         rotate(output);
         done();
       },
     });
-    // All lines that came together are written together: some services say a lot.
+    // Batch lines that arrive together into one write, because some services log heavily.
     stream.on('data', () => copy.cork());
     this.#container.modem.demuxStream(stream, copy, copy);
     stream.on('data', () => copy.uncork());

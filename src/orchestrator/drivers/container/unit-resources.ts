@@ -5,7 +5,7 @@ import { deploymentLabels, type Home, nameFor, workLabels } from './container-la
 
 const commonNetwork = 'default';
 
-/** What an engine keeps for one start of an instance, beside its containers: networks, volumes. */
+/** The networks and volumes used by one run of an instance. */
 export class UnitRoom {
   readonly #home: Home;
   readonly #work: Work;
@@ -37,8 +37,8 @@ export class UnitRoom {
   }
 
   /**
-   * One that is alone has nobody to talk to: it needs no network of its own, of which engines have
-   * a few dozen.
+   * Returns the networks a service joins. A single-service unit gets none, because it has no peers
+   * and an engine supports only a few dozen networks.
    */
   networksOf({ networks }: ServiceWork): readonly string[] {
     if (this.#unit.services.length === 1) return [];
@@ -48,8 +48,8 @@ export class UnitRoom {
   }
 
   /**
-   * The same for all instances of the replica on this server, one after the other. Other replicas
-   * may run beside it: two databases must not write into one volume.
+   * Returns the engine's name for a volume. Successive instances of a replica share it, but other
+   * replicas on the same server do not: two databases must never write to one volume.
    */
   volumeNamed(volume: string): string {
     if (!this.#unit.volumes.includes(volume)) throw new Error(`the unit has no volume ${volume}`);

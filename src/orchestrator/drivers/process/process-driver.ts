@@ -27,14 +27,14 @@ import { host, ServicePorts } from './service-ports.ts';
 import { type Exit, ServiceProcess } from './service-process.ts';
 
 export type ProcessDriverOptions = {
-  /** Each instance has a folder of its own in it. */
+  /** The parent of the per-instance directories. */
   readonly folder: string;
   readonly node: string;
-  /** Programs that may be run: by path, or by name when they are found on the PATH. */
+  /** Allowed programs, given as paths or as names to look up on the PATH. */
   readonly commands: readonly string[];
 };
 
-/** Runs services as processes of this machine, each in a group of its own. */
+/** Runs services as local processes, each in its own process group. */
 export class ProcessDriver implements Driver {
   readonly #options: ProcessDriverOptions;
   readonly #ports = new ServicePorts();
@@ -45,7 +45,7 @@ export class ProcessDriver implements Driver {
 
   async problem(): Promise<string | undefined> {
     if (!existsSync('/proc/self/stat'))
-      return 'this system does not tell of its processes in /proc';
+      return 'the process driver requires the /proc file system';
     return this.#options.commands.length === 0 ? 'no command is allowed' : undefined;
   }
 
@@ -56,10 +56,10 @@ export class ProcessDriver implements Driver {
   async found(): Promise<readonly (Start & Running)[]> {
     const { folder } = this.#options;
     mkdirSync(folder, { recursive: true, mode: 0o700 });
-    // What a service has started may outlive it.
+    // A service's child processes may outlive it, so check for those too.
     const records = recordsIn(folder);
     const running = records.filter(one => hasGroup(one) || straysOf(one, folder).length > 0);
-    // Their numbers will be those of others.
+    // Remove the records of exited services, because their PIDs will be reused.
     for (const record of records) if (!running.includes(record)) removeRecord(folder, record);
     const instances = new Set(running.map(({ instance }) => instance));
     return Array.from(instances, one => {
@@ -75,7 +75,7 @@ export class ProcessDriver implements Driver {
     const { folder } = this.#options;
     const order = startOrder(services.map(service => this.#allowed(service)));
     const home = homeOf(folder, work.instance);
-    // What an earlier start has left there is not for this one.
+    // Each run starts with an empty home directory.
     if (existsSync(home)) discard(home, folder);
     mkdirSync(home, { recursive: true, mode: 0o700 });
     const places = await this.#placesFor(services);
@@ -86,7 +86,7 @@ export class ProcessDriver implements Driver {
     return starting;
   }
 
-  /** Of each service, where its ports are to be reached. */
+  /** Assigns a free local address to each port of each service. */
   async #placesFor(services: readonly ServiceWork[]): Promise<PlannedUnit['places']> {
     const wanted = services.flatMap(({ name: service, ports }) =>
       ports.map(port => ({ service, port })),
@@ -102,7 +102,7 @@ export class ProcessDriver implements Driver {
     [first, ...others]: readonly ServiceWork[],
     unit: PlannedUnit,
   ): Promise<ProcessUnit> {
-    if (first === undefined) throw new Error('there is nothing to start');
+    if (first === undefined) throw new Error('the unit has no services');
     const { work, places, lasting } = unit;
     const start = (service: ServiceWork) => this.#startService(service, unit);
     const process = await start(first);
@@ -116,7 +116,7 @@ export class ProcessDriver implements Driver {
     return running;
   }
 
-  /** The same, with its programs where they are. Throws when one may not be run. */
+  /** Returns the service with its programs resolved to paths. Throws if one is not allowed. */
   #allowed(service: ServiceWork): ServiceWork {
     const { command, health } = service;
     return {
@@ -128,11 +128,13 @@ export class ProcessDriver implements Driver {
 
   #found([name = '', ...args]: readonly string[]): string[] {
     const program = this.#programOf(name);
-    if (program === undefined) throw new Error(`the command ${name} is not allowed here`);
+    if (program === undefined) throw new Error(`the command ${name} is not allowed on this server`);
     return [program, ...args];
   }
 
-  /** Where the program is, as our own configuration and PATH say; undefined: not allowed. */
+  /**
+   * Resolves a program using the allow list and the agent's PATH. Undefined if it is not allowed.
+   */
   #programOf(name: string): string | undefined {
     const allowed = this.#options.commands.find(one => namedCommand(name, one));
     return allowed === undefined || allowed.includes('/') ? allowed : onPath(allowed);
@@ -147,11 +149,12 @@ export class ProcessDriver implements Driver {
     const output = openSync(outputOf(folder, instance), 'a', 0o600);
     let child: ChildProcess | undefined;
     try {
-      // Before it runs: should we be killed in between, the next agent finds it by its environment.
+      // Write the record before spawning. If the agent dies before it records the PID, the next
+      // agent can still find the process by its environment.
       writeRecord(folder, recordOf(service, unit, { environment, pid: 0 }));
       child = spawn(program, args, {
         ...{ cwd, detached: true, env: environment },
-        // A file, and no pipe: it outlives us.
+        // Use a file rather than a pipe, because the service may outlive the agent.
         stdio: ['ignore', output, output],
       });
       const failed = once(child, 'error').then(([error]) => Promise.reject(error));
@@ -164,7 +167,7 @@ export class ProcessDriver implements Driver {
       child.unref();
       return new ServiceProcess(record, folder, exited);
     } catch (error) {
-      // A process that nobody has a record of must not run.
+      // Kill the process: without a record, no later agent could find and stop it.
       if (child?.pid !== undefined) sendSignal(-child.pid, 'SIGKILL');
       removeRecord(folder, { instance, service: service.name });
       throw error;
@@ -176,7 +179,7 @@ export class ProcessDriver implements Driver {
   #environmentOf(service: ServiceWork, { work, home, places }: PlannedUnit): NodeJS.ProcessEnv {
     const ports = (places.get(service.name) ?? []).map(portOf);
     return {
-      // Nothing of ours but what it needs to find programs.
+      // The service inherits only LANG and PATH from the agent.
       LANG: process.env['LANG'],
       ...addressesFor(places),
       ...environmentFor(work, service, { node: this.#options.node, ports }),
@@ -189,14 +192,14 @@ export class ProcessDriver implements Driver {
 type PlannedUnit = {
   readonly work: Work;
   readonly home: string;
-  /** By service. */
+  /** Assigned addresses by service name. */
   readonly places: ReadonlyMap<string, Running['addresses']>;
   readonly lasting: string[];
 };
 
 const portOf = ({ address }: Running['addresses'][number]): number => parseAddress(address).port;
 
-/** Services of a unit find each other: `ADDRESS_DB` is where the first port of `db` is. */
+/** Builds service discovery variables: `ADDRESS_DB` is the address of the first port of `db`. */
 const addressesFor = (places: PlannedUnit['places']): Readonly<Record<string, string>> =>
   Object.fromEntries(
     [...places].flatMap(([name, [first]]) =>
@@ -206,27 +209,27 @@ const addressesFor = (places: PlannedUnit['places']): Readonly<Record<string, st
     ),
   );
 
-/** A folder that a service names is its own, or below that. */
+/** Creates the working directory, which must be inside the instance's home directory. */
 function folderIn(home: string, named = '.'): string {
   const folder = join(home, named);
-  if (relative(home, folder).startsWith('..')) throw new Error(`${named} is not in its folder`);
+  if (relative(home, folder).startsWith('..')) throw new Error(`the working directory ${named} is outside the instance's directory`);
   mkdirSync(folder, { recursive: true, mode: 0o700 });
   return folder;
 }
 
-/** What an agent has started that is gone. */
+/** Rebuilds a unit from the process records of a previous agent. */
 function adopt(records: readonly ProcessRecord[], folder: string): ProcessUnit {
   const [{ instance = '', epoch = 0, lasting = [] } = {}] = records;
   const addresses = records.flatMap(record => record.addresses);
   const output = outputOf(folder, instance);
   const unit = new ProcessUnit({ instance, epoch }, { addresses, lasting, output });
   for (const record of records) unit.add(new ServiceProcess(record, folder));
-  // Nobody knows any more what was to come next.
+  // A partial start cannot be resumed, because the records describe only started services.
   if (!unit.isWhole) unit.kill();
   return unit;
 }
 
-/** The first of the name on our own PATH; a service has no say in it. */
+/** Looks a program up on the agent's PATH, which a service cannot override. */
 function onPath(name: string): string {
   for (const folder of (process.env['PATH'] ?? '').split(delimiter)) {
     const path = join(folder, name);
@@ -234,10 +237,10 @@ function onPath(name: string): string {
       accessSync(path, constants.X_OK);
       return path;
     } catch {
-      // It may be in the next one.
+      // Try the next directory.
     }
   }
-  throw new Error(`the command ${name} is nowhere on the PATH of this server`);
+  throw new Error(`the command ${name} was not found on this server's PATH`);
 }
 
 const recordOf = (

@@ -12,28 +12,29 @@ import {
   textOf,
 } from './process-table.ts';
 
-/* Which process runs a service, for an agent that was not there when it was started. */
+/* On-disk records of service processes, which let a restarted agent adopt them. */
 
 const recordShape = z.object({
   instance: z.string(),
   epoch: z.number().int(),
   service: z.string(),
-  /** All services of the unit that are to run as long as it does. */
+  /** Names of the unit's long-running services, which excludes init services. */
   lasting: z.array(z.string()),
-  /** 0: it was about to be started. */
+  /** 0 if the record was written before the process was spawned. */
   pid: z.number().int().nonnegative(),
-  /** In ticks since the machine was started: numbers of processes come again. */
+  /** Process start time in clock ticks since boot, used to detect PID reuse. */
   startedAt: z.string(),
-  /** Of the machine; undefined: an older version has written it. */
+  /** The machine's boot ID. Missing in records written by older versions. */
   boot: z.string().optional(),
   stopGraceMs: z.number(),
   stopSignal: z.string(),
-  /** With all that it starts; 0: as much as there is. */
+  /** Memory limit for the entire process group, or 0 for no limit. */
   memoryMib: z.number(),
   health: serviceWorkShape.shape.health,
   /**
-   * With which it was started, for its health checks: programs that show in their title what they
-   * do write it over what the system knows. Undefined: an older version has written it.
+   * The process's initial environment, used for health checks. It is stored because programs that
+   * set their process title overwrite /proc/PID/environ. Missing in records written by older
+   * versions.
    */
   environment: z.record(z.string(), z.string().optional()).optional(),
   addresses: z.array(z.object({ service: z.string(), port: z.number(), address: z.string() })),
@@ -42,13 +43,13 @@ export type ProcessRecord = z.output<typeof recordShape>;
 type Owner = Pick<ProcessRecord, 'instance' | 'service'>;
 
 const recordPattern = /\.process\.json$/;
-/** In which a service begins, and may do as it likes: what we write lies outside. */
+/** Returns the service's home directory. The agent keeps its own files outside it. */
 export const homeOf = (folder: string, instance: string): string => join(folder, instance, 'home');
 
 const pathOf = (folder: string, { instance, service }: Owner): string =>
   join(folder, `${instance}.${encodeURIComponent(service)}.process.json`);
 
-/** Whole at every moment: an agent may be killed in the middle of it. */
+/** Replaces the record atomically, since the agent may be killed at any time. */
 export function writeRecord(folder: string, record: ProcessRecord): void {
   const path = pathOf(folder, record);
   writeFileSync(`${path}.new`, JSON.stringify(record), { mode: 0o600 });
@@ -58,7 +59,7 @@ export function writeRecord(folder: string, record: ProcessRecord): void {
 export const removeRecord = (folder: string, owner: Owner): void =>
   rmSync(pathOf(folder, owner), { force: true });
 
-/** All that are whole; of others, nobody knows a process. */
+/** Reads all valid records. Invalid ones identify no process and are skipped. */
 export function recordsIn(folder: string): readonly ProcessRecord[] {
   if (!existsSync(folder)) return [];
   const names = readdirSync(folder).filter(name => recordPattern.test(name));
@@ -73,8 +74,8 @@ export function recordsIn(folder: string): readonly ProcessRecord[] {
 }
 
 /**
- * When the process was started; undefined when there is none, or only what is left of one. Throws,
- * like all below, when nobody can say.
+ * Returns a process's start time, or undefined if it does not exist or is a zombie. Like the
+ * functions below, it throws if /proc cannot be read.
  */
 export function startOf(pid: number): string | undefined {
   const fields = statFields(textOf(`/proc/${pid}/stat`) ?? '');
@@ -83,24 +84,24 @@ export function startOf(pid: number): string | undefined {
 
 export const isAlive = ({ pid, startedAt }: ProcessRecord): boolean => startOf(pid) === startedAt;
 
-/** Whether anything runs that the process has started, itself included. */
+/** Returns true if any process in the recorded process group is still running. */
 export function hasGroup({ pid, startedAt, boot }: ProcessRecord): boolean {
-  // By its number, the system would take it for our own group.
+  // Signalling PID 0 would hit the agent's own process group.
   if (pid === 0) return false;
-  // Numbers begin anew with the machine: the group would be somebody else's.
+  // After a reboot, the same ID belongs to an unrelated group.
   if (boot !== undefined && boot !== bootId()) return false;
   const start = startOf(pid);
-  // Another process has the number: so nothing is left of the group.
+  // The PID has been reused, which can only happen once the original group is empty.
   if (start !== undefined && start !== startedAt) return false;
   return start !== undefined || hasLiving(pid);
 }
 
 /**
- * What it has started in groups of their own: they have its environment, which names its folder,
- * and nobody else's.
+ * Finds descendants that left the service's process group. They are recognised by their inherited
+ * environment, whose HOME is unique to the instance.
  */
 export function straysOf({ instance, epoch, service }: ProcessRecord, folder: string): number[] {
-  // The second one is what older versions have called its home.
+  // Older versions used the second path as HOME.
   const homes = [homeOf(folder, instance), join(folder, instance)].map(home => `HOME=${home}`);
   const marks = [`SERVICE_EPOCH=${epoch}`, `SERVICE_NAME=${service}`];
   return allPids().filter(pid => {
@@ -109,7 +110,7 @@ export function straysOf({ instance, epoch, service }: ProcessRecord, folder: st
   });
 }
 
-/** Whether there was anybody to hear it. */
+/** Signals the process group. Returns false if it no longer exists. */
 export function signalGroup(record: ProcessRecord, signal: NodeJS.Signals): boolean {
   const isThere = hasGroup(record);
   if (isThere) sendSignal(-record.pid, signal);

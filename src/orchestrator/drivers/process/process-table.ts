@@ -1,19 +1,19 @@
 import { readdirSync, readFileSync } from 'node:fs';
 
-/* What Linux tells of the processes of the machine. */
+/* Reads the Linux process table from /proc. */
 
 const gone: readonly (string | undefined)[] = ['ENOENT', 'ESRCH'];
 const foreign: readonly (string | undefined)[] = ['EACCES', 'EPERM'];
 
-/** A process has ended, or its file was removed. */
+/** Returns true if the error means that the process or file no longer exists. */
 export const isGone = (error: unknown): boolean =>
   gone.includes((error as NodeJS.ErrnoException).code);
 const isForeign = (error: unknown): boolean =>
   foreign.includes((error as NodeJS.ErrnoException).code);
 
 /**
- * Undefined where nothing is, or nothing of ours. Throws when nobody can say: with too many open
- * files, all that runs would count as ended.
+ * Returns a file's text, or undefined if it is missing or access is denied. Other errors are
+ * thrown; otherwise EMFILE would make every running process appear to have exited.
  */
 export function textOf(path: string): string | undefined {
   try {
@@ -24,17 +24,16 @@ export function textOf(path: string): string | undefined {
   }
 }
 
-/** Tells one start of the machine from the next. */
+/** Returns an ID that changes on every boot of the machine. */
 export const bootId = (): string => readFileSync('/proc/sys/kernel/random/boot_id', 'utf8').trim();
 
-/** Whether any process of the group runs; others wait for a parent that never asks after them. */
+/** Returns true if the group has a running process. Unreaped zombies do not count. */
 export const hasLiving = (group: number): boolean =>
   allProcesses().some(one => one.group === group && !isOver(one.state));
 
-/** What is left of a process that has ended. */
+/** Returns true for the zombie and dead process states. */
 export const isOver = (state: string | undefined): boolean => state === 'Z' || state === 'X';
 
-/** The numbers of all processes. */
 export const allPids = (): number[] =>
   readdirSync('/proc')
     .filter(name => /^\d+$/.test(name))
@@ -49,17 +48,17 @@ export function allProcesses() {
   });
 }
 
-/** What the system tells of a process behind its name: from its state on. */
+/** Returns the fields of /proc/PID/stat that follow the program name, starting with the state. */
 export function statFields(stat: string): readonly string[] {
-  // The name of the program stands in brackets, and may hold some itself.
+  // The program name is in parentheses and may itself contain them.
   return stat.slice(stat.lastIndexOf(')') + 2).split(' ');
 }
 
-/** A group is named by its number below 0. */
+/** Signals a process, or a process group if `pid` is negative. */
 export function sendSignal(pid: number, signal: NodeJS.Signals): void {
   try {
     process.kill(pid, signal);
   } catch {
-    // It has ended meanwhile.
+    // The process has already exited.
   }
 }

@@ -8,7 +8,7 @@ const pollMs = 100;
 const rotateEveryMs = 250;
 type StartService = (service: ServiceWork) => Promise<ServiceProcess>;
 
-/** The processes of one instance: they go together when one of those ends that are to last. */
+/** The processes of one instance. When a long-running service exits, the others are stopped. */
 export class ProcessUnit implements Start, Running {
   readonly instance: string;
   readonly epoch: number;
@@ -25,9 +25,9 @@ export class ProcessUnit implements Start, Running {
     { instance, epoch }: Start,
     fields: {
       readonly addresses: Running['addresses'];
-      /** Services whose end is the end of all. */
+      /** The long-running services. The unit ends when any of them exits. */
       readonly lasting: readonly string[];
-      /** The file that all of them write into. */
+      /** Path of the log file that all services share. */
       readonly output: string;
     },
   ) {
@@ -47,7 +47,7 @@ export class ProcessUnit implements Start, Running {
     const { service } = process.record;
     process.ended
       .then(end => {
-        // Others wait for nothing but the end of it.
+        // An init service is expected to exit successfully; that does not end the unit.
         if (end.isSuccess && !this.#lasting.includes(service)) return;
         const name = this.#lasting.length > 1 ? `${service}: ` : '';
         this.#isOver({ ...end, message: `${name}${end.message}` });
@@ -55,7 +55,7 @@ export class ProcessUnit implements Start, Running {
       .catch((error: Error) => this.fail(error.message));
   }
 
-  /** Starts the rest, each when those are so far that it waits for. */
+  /** Starts the remaining services, each once its dependencies are ready. */
   startRest(services: readonly ServiceWork[], start: StartService): void {
     this.#starting = this.#startEach(services, start).catch((error: Error) =>
       this.fail(error.message),
@@ -68,7 +68,7 @@ export class ProcessUnit implements Start, Running {
       if (this.#isUnwanted) return;
       const process = await start(service);
       this.add(process);
-      // Somebody has ended it meanwhile.
+      // The unit was stopped while this process was starting.
       if (this.#isUnwanted) process.kill();
     }
   }
@@ -87,8 +87,8 @@ export class ProcessUnit implements Start, Running {
 
   #end(end: (process: ServiceProcess) => void): void {
     this.#isUnwanted = true;
-    // What has not begun will not tell of its end.
-    if (!this.isWhole) this.fail('it was ended before all of it had started');
+    // Services that never started will not report an exit, so end the unit explicitly.
+    if (!this.isWhole) this.fail('the instance was stopped before all its services had started');
     for (const process of this.#processes) end(process);
   }
 
@@ -102,7 +102,7 @@ export class ProcessUnit implements Start, Running {
     return `${name}${verdicts[bad]}`;
   }
 
-  /** All that is to last has been started. */
+  /** True once every long-running service has been started. */
   get isWhole(): boolean {
     const started = new Set(this.#processes.map(({ record }) => record.service));
     return this.#lasting.every(service => started.has(service));
@@ -114,7 +114,7 @@ export class ProcessUnit implements Start, Running {
       const other = this.#processes.find(({ record }) => record.service === service);
       if (other === undefined) return false;
       if (is === 'healthy' && (await other.check()) !== '') return false;
-      // What fails ends the unit.
+      // A failed dependency ends the unit, which also ends this wait.
       const end = is === 'completed' && (await Promise.race([other.ended, wait(0)]));
       if (end === undefined || (end !== false && !end.isSuccess)) return false;
     }
@@ -124,7 +124,7 @@ export class ProcessUnit implements Start, Running {
   async #untilEnded(over: Promise<End>): Promise<End> {
     const rotating = setInterval(() => rotate(this.#output), rotateEveryMs);
     const { isSuccess, message } = await over;
-    // They were no use without each other.
+    // When one service exits, the rest of the unit stops too.
     if (!this.#isUnwanted) for (const process of this.#processes) process.stop();
     this.#isUnwanted = true;
     await this.#starting;

@@ -3,8 +3,8 @@ import { once } from 'node:events';
 import { sendSignal } from './process-table.ts';
 
 /**
- * Runs a program to its end, or for so long (0: however long it takes). What it has started ends
- * with it. Resolves with its exit code, or how else it ended.
+ * Runs a program in its own process group, then kills the group. Resolves with the exit code, the
+ * signal, or 'late' on timeout. A timeout of 0 means no limit.
  */
 export async function runInGroup(
   [program = '', ...args]: readonly string[],

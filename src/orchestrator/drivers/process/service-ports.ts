@@ -4,8 +4,8 @@ import { createServer } from 'node:net';
 export const host = '127.0.0.1';
 
 /**
- * Where services of this agent listen, or soon will: the system gives a port out again as long as
- * nobody listens there, and whoever comes first would be taken for both.
+ * Reserves ports for this agent's services. The OS may hand out a port again until something
+ * listens on it, and one service would then receive the traffic of two.
  */
 export class ServicePorts {
   readonly #taken = new Set<number>();
@@ -15,7 +15,7 @@ export class ServicePorts {
     this.#draw = draw;
   }
 
-  /** All or none of them; `keep` says for how long. */
+  /** Reserves `count` distinct ports. Call `holdUntil` to release them later. */
   async take(count: number): Promise<readonly number[]> {
     for (;;) {
       const ports = await Promise.all(Array.from({ length: count }, () => this.#draw()));
@@ -26,7 +26,7 @@ export class ServicePorts {
     }
   }
 
-  /** Nobody else gets them before that has ended. */
+  /** Keeps the ports reserved until `ended` settles. */
   keep(ports: readonly number[], ended: Promise<unknown>): void {
     for (const port of ports) this.#taken.add(port);
     const giveBack = (): void => {
@@ -36,7 +36,7 @@ export class ServicePorts {
   }
 }
 
-/** One that the system chooses. */
+/** Asks the OS for an unused port. */
 async function freePort(): Promise<number> {
   const server = createServer().listen(0, host);
   await once(server, 'listening');

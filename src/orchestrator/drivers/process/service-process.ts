@@ -16,21 +16,23 @@ import { runInGroup } from './run-in-group.ts';
 export type Exit = [code: number | null, signal: NodeJS.Signals | null];
 
 const pollMs = 100;
-/** To count memory may take so much of the time: of databases with large buffers it takes long. */
+/**
+ * Fraction of time spent measuring memory, which is slow for processes with large shared buffers.
+ */
 const countingShare = 0.1;
 const now = (): number => performance.now();
 
-/** One service that runs, whoever has started it. */
+/** Monitors the process of one service, whether spawned by this agent or adopted. */
 export class ServiceProcess {
   readonly record: ProcessRecord;
-  /** Resolves once nothing that it has started runs any more. */
+  /** Resolves once the process and all its descendants have exited. */
   readonly ended: Promise<End>;
   readonly #health: ServiceHealth;
   #isOver = false;
-  /** Why we have killed it, when it took too much. */
+  /** The exit message, if the process was killed for exceeding its memory limit. */
   #excess: string | undefined;
 
-  /** How it ended is known of our own children alone. */
+  /** `exited` is absent for an adopted process, whose exit status cannot be known. */
   constructor(record: ProcessRecord, folder: string, exited?: Promise<Exit>) {
     this.record = record;
     const { health, addresses } = record;
@@ -56,22 +58,22 @@ export class ServiceProcess {
     try {
       signalGroup(this.record, signal);
     } catch {
-      // Nobody can say now whether its number is still its own.
+      // /proc is unreadable, so PID reuse cannot be ruled out. Retry later.
       setTimeout(() => this.#signal(signal), pollMs).unref();
     }
   }
 
-  /** Undefined while nothing can be said; else what is wrong with it, or '' when it is well. */
+  /** Returns '' if healthy, undefined if not yet known, or else the reason for the failure. */
   check(): Promise<string | undefined> {
     return this.#health.check();
   }
 
   async #untilEnded(folder: string, exited: Promise<Exit> | undefined): Promise<End> {
-    // Of our own children we hear by ourselves.
+    // An adopted process emits no exit event, so poll for its exit.
     if (exited === undefined) await untilNot(() => isAlive(this.record));
     const [code, by] = (await exited) ?? [null, null];
     this.#isOver = true;
-    // Its place is free when all that it has started has ended, too.
+    // Report the exit, which allows a replacement to start, only after all descendants are gone.
     await untilNot(() => signalGroup(this.record, 'SIGKILL'));
     await untilNot(() => this.#killStrays(folder));
     removeRecord(folder, this.record);
@@ -79,21 +81,21 @@ export class ServiceProcess {
     return { isSuccess: code === 0, message: this.#excess ?? how };
   }
 
-  /** Whether there were any. */
+  /** Kills descendants that left the process group. Returns true if there were any. */
   #killStrays(folder: string): boolean {
     const strays = straysOf(this.record, folder);
     for (const pid of strays) sendSignal(pid, 'SIGKILL');
     return strays.length > 0;
   }
 
-  /** Kills it when it takes more than it may. */
+  /** Kills the process group if it exceeds its memory limit. */
   async #watchMemory(): Promise<void> {
     const { pid, memoryMib } = this.record;
     while (memoryMib > 0 && !this.#isOver) {
       const beganAtMs = now();
       const taken = Math.ceil(await memoryMibOf(pid, memoryMib).catch(() => 0));
       if (taken > memoryMib) {
-        this.#excess = `killed: it had taken ${taken} MiB of memory, and may take ${memoryMib}`;
+        this.#excess = `killed: used ${taken} MiB of memory, the limit is ${memoryMib} MiB`;
         this.kill();
         return;
       }
@@ -102,7 +104,7 @@ export class ServiceProcess {
   }
 }
 
-/** While nobody can say, for too many files are open, it is taken to be so. */
+/** Polls while the condition holds. An error, such as EMFILE, counts as true. */
 async function untilNot(isSo: () => boolean): Promise<void> {
   const mayBeSo = (): boolean => {
     try {
@@ -114,7 +116,7 @@ async function untilNot(isSo: () => boolean): Promise<void> {
   while (mayBeSo()) await wait(pollMs);
 }
 
-/** The check finds what the service has found: its environment, and its folder. */
+/** Runs the health check with the service's environment and working directory. */
 async function runCheck({ pid, health, environment }: ProcessRecord): Promise<string> {
   const { command = [], timeoutMs = 0 } = health ?? {};
   const env = environment ?? environmentOf(pid);
@@ -122,8 +124,8 @@ async function runCheck({ pid, health, environment }: ProcessRecord): Promise<st
   const how = await runInGroup(command, options).catch(({ code }: NodeJS.ErrnoException) => code);
   if (how === 0) return '';
   return how === 'late'
-    ? `its health check took more than ${timeoutMs} ms`
-    : `its health check fails (${how})`;
+    ? `health check timed out after ${timeoutMs} ms`
+    : `health check failed (${how})`;
 }
 
 const environmentOf = (pid: number): NodeJS.ProcessEnv =>
