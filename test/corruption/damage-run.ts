@@ -9,7 +9,7 @@ import { Acknowledged, WrongAnswer } from './acknowledged.ts';
 import { HostedCluster, ids } from './hosted-cluster.ts';
 import { damagesOf, type Mutation, mutations, type Scene } from './mutations.ts';
 
-/* One server of three is stopped, damaged in one way, and started again; and so on. */
+/* Each trial stops one server of three, corrupts its files in one way and restarts it. */
 
 const victim = 'n1';
 const other = 'n2';
@@ -20,9 +20,9 @@ const leadEvery = 3;
 
 export type Trial = {
   readonly what: string;
-  readonly outcome: 'healed' | 'refused' | 'nothing to damage' | 'FAILED';
+  readonly outcome: 'healed' | 'refused' | 'not applicable' | 'FAILED';
   readonly tookMs: number;
-  /** What was wrong, or the sentence of the refusal. */
+  /** The failure, or the error message with which the server refused to run. */
   readonly text: string;
 };
 
@@ -54,7 +54,7 @@ export async function runDamage(
   }
 }
 
-/** So many of them, each with the same chance, in their order. */
+/** Samples `count` mutations uniformly, preserving their order. */
 function choose(all: readonly Mutation[], count: number, random: Random): Mutation[] {
   const drawn = all.map(mutation => ({ mutation, lot: random.next() }));
   const limit = drawn.map(({ lot }) => lot).sort((a, b) => a - b)[Math.max(0, count - 1)] ?? 1;
@@ -67,7 +67,7 @@ class DamageRun {
   readonly #cluster: HostedCluster;
   readonly #random: Random;
   readonly #acknowledged: Acknowledged;
-  /** Copies of the victim's directory, the newest first. */
+  /** Copies of the victim's data directory, newest first. */
   #copies: string[] = [];
   #copyCount = 0;
   #trialCount = 0;
@@ -79,7 +79,9 @@ class DamageRun {
     this.#acknowledged = new Acknowledged(cluster);
   }
 
-  /** Several files of each kind, and copies of two boots. */
+  /**
+   * Writes enough data for several files of each kind, and saves directory copies from two boots.
+   */
   async fill(): Promise<void> {
     await this.#isGreen();
     for (let boot = 0; boot < olderMax; boot += 1) {
@@ -109,17 +111,17 @@ class DamageRun {
     if (sentence !== undefined) return this.#judgeRefusal(mutation, sentence);
     const fatal = await this.#watchHealing();
     if (fatal !== undefined) return this.#judgeRefusal(mutation, fatal);
-    if (damage === undefined) return { outcome: 'nothing to damage', text: '' };
-    if (mutation.expected === 'refuses') throw new Error(`it serves; it said:\n${told()}`);
+    if (damage === undefined) return { outcome: 'not applicable', text: '' };
+    if (mutation.expected === 'refuses') throw new Error(`the server should have refused to run; its log:\n${told()}`);
     if (this.#trialCount % leadEvery === 0) await this.#letVictimLead();
     const isTold = told().includes(damage.file) || /entries \d+ to \d+ are missing/.test(told());
-    // After a kill the newest file may end anywhere: then the others say that it held more.
+    // After a crash the newest file may end anywhere, so only the peers can detect a truncation.
     if (damage.isTold && !isTold && !isKilled)
-      throw new Error(`nobody was told of ${damage.file}:\n${told()}`);
+      throw new Error(`the server did not report the corruption of ${damage.file}:\n${told()}`);
     return { outcome: 'healed', text: '' };
   }
 
-  /** The victim runs, with all that it had before: the next trial must not suffer from this one. */
+  /** Replaces the victim after a failed trial, so that the failure does not affect the next one. */
   async mend(): Promise<void> {
     await this.#cluster.stopServer(victim);
     await this.#replace();
@@ -141,7 +143,10 @@ class DamageRun {
     for (const old of this.#copies.splice(olderMax + 1)) rmSync(old, { recursive: true });
   }
 
-  /** Nobody answers anything wrong meanwhile. Returns the sentence if the server ends itself. */
+  /**
+   * Waits for the victim to recover and checks that no read returns wrong data meanwhile. Returns
+   * the fatal error message if the server stops instead.
+   */
   async #watchHealing(): Promise<string | undefined> {
     const look = async (): Promise<{ fatal: string | undefined } | undefined> => {
       const fatal = this.#cluster.fatalOf(victim);
@@ -150,7 +155,7 @@ class DamageRun {
       const isHealed = await this.#acknowledged.isReadAt(victim);
       return isHealed && (await this.#health()).health === 'GREEN' ? { fatal } : undefined;
     };
-    const { fatal } = await until('the server is as before', look, healMs).catch(async error => {
+    const { fatal } = await until('the server to recover', look, healMs).catch(async error => {
       const told = this.#cluster.logOf(victim).slice(-3000);
       if (error instanceof WrongAnswer) throw error;
       const { problem } = this.#acknowledged;
@@ -164,50 +169,50 @@ class DamageRun {
 
   async #judgeRefusal({ expected }: Mutation, sentence: string): Promise<Outcome> {
     await this.#cluster.stopServer(victim);
-    if (expected === 'heals') throw new Error(`it refused to go on: ${sentence}`);
+    if (expected === 'heals') throw new Error(`the server should have repaired itself, but refused to run: ${sentence}`);
     const isClear = !sentence.includes('\n') && /put|replace|choose|replaced/.test(sentence);
-    if (!isClear) throw new Error(`its sentence does not say what to do: ${sentence}`);
-    await until('the others serve', () => this.#acknowledged.isReadAt(), healMs);
+    if (!isClear) throw new Error(`the error message does not say what to do: ${sentence}`);
+    await until('the other servers to serve reads', () => this.#acknowledged.isReadAt(), healMs);
     this.#refusalCount += 1;
     if (this.#refusalCount % replaceEvery === 0) await this.#replace();
     else await this.#putBack();
     return { outcome: 'refused', text: sentence };
   }
 
-  /** As the sentence says: the directory as it was. */
+  /** Follows the first remedy in the error message: restore the directory as it was. */
   async #putBack(): Promise<void> {
     const directory = this.#cluster.directoryOf(victim);
     rmSync(directory, { recursive: true, force: true });
     cpSync(this.#copies[0] ?? '', directory, { recursive: true });
     const sentence = await this.#cluster.startServer(victim);
-    if (sentence !== undefined) throw new Error(`put back, it refuses: ${sentence}`);
+    if (sentence !== undefined) throw new Error(`the server refused to start with its restored directory: ${sentence}`);
     const fatal = await this.#watchHealing();
-    if (fatal !== undefined) throw new Error(`put back, it ends: ${fatal}`);
+    if (fatal !== undefined) throw new Error(`the server stopped after its directory was restored: ${fatal}`);
   }
 
-  /** As the sentence says: an empty directory, and `member replace`. */
+  /** Follows the second remedy in the error message: an empty directory and `member replace`. */
   async #replace(): Promise<void> {
     rmSync(this.#cluster.directoryOf(victim), { recursive: true, force: true });
     this.#copies = [];
     await this.#cluster.startServer(victim);
-    await until('it is replaced', async () => {
+    await until('the replacement to be accepted', async () => {
       const path = `/v1/members/${victim}/replace`;
       const { status } = await this.#cluster.send('POST', path, {});
       return status < 300;
     });
     const fatal = await this.#watchHealing();
-    if (fatal !== undefined) throw new Error(`replaced, it ends: ${fatal}`);
+    if (fatal !== undefined) throw new Error(`the server stopped after being replaced: ${fatal}`);
   }
 
-  /** What a leader reads, it reads in its own files. */
+  /** Makes the victim the leader, so that linearizable reads come from its repaired files. */
   async #letVictimLead(): Promise<void> {
-    await until('it leads', async () => {
+    await until('the victim to become leader', async () => {
       const { leader } = await this.#health();
       if (leader === victim) return true;
       await this.#cluster.send('POST', '/v1/leader/transfer', { to: victim });
       return false;
     });
-    await until('it reads all', () => this.#acknowledged.isReadAt(), healMs);
+    await until('all acknowledged writes to be readable', () => this.#acknowledged.isReadAt(), healMs);
   }
 
   async #health(): Promise<{ health: string; reason: string; leader: string | null }> {
@@ -215,10 +220,12 @@ class DamageRun {
   }
 
   async #isGreen(): Promise<void> {
-    await until('all take part', async () => (await this.#health()).health === 'GREEN');
+    await until('GREEN health', async () => (await this.#health()).health === 'GREEN');
   }
 
-  /** A damaged backup makes no directory; a sound one makes all. */
+  /**
+   * Corrupts a backup in a random `fraction` of the known ways, and checks that restore rejects it.
+   */
   async tryBackups(fraction: number): Promise<Trial[]> {
     const { folder, configurationPath: config } = this.#cluster;
     const path = join(folder, 'a.backup');
@@ -231,7 +238,7 @@ class DamageRun {
       const dataDir = join(folder, 'restored');
       const startedAt = performance.now();
       const sentence = await restoreBackup(path, { config, dataDir }).then(
-        () => 'it was restored',
+        () => 'the corrupt backup was restored',
         (error: Error) => (error instanceof StartupError ? undefined : error.stack),
       );
       rmSync(dataDir, { recursive: true, force: true });

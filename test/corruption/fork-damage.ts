@@ -3,7 +3,7 @@ import { once } from 'node:events';
 import { fileURLToPath } from 'node:url';
 import type { Trial } from './damage-run.ts';
 
-/** Runs trials in a process of their own. Returns what went wrong, as sentences. */
+/** Runs corruption trials in a child process and returns a message for each failure. */
 export async function forkDamage(
   options: { readonly seed: number; readonly count: number },
   onTrial: (trial: Trial) => void,
@@ -23,6 +23,6 @@ export async function forkDamage(
     if (trial.outcome === 'FAILED') problems.push(`${trial.what}: ${trial.text}`);
   });
   const [code] = await once(child, 'exit');
-  if (code !== 0) problems.push(`the process ended with ${code}: ${words}`);
+  if (code !== 0) problems.push(`the trial process exited with code ${code}: ${words}`);
   return problems;
 }

@@ -21,14 +21,14 @@ import { freePorts } from '../fixtures/free-ports.ts';
 
 export const ids = ['n0', 'n1', 'n2'];
 
-/** So small that a log has several files, and an archive too. */
+/** Small limits, so that both the log and the archive span several files. */
 const limits = { snapshotIntervalBytes: 12_000, diskReserveBytes: 65_536 };
 
 type Hosted = { readonly server: RunningServer; fatal: string | undefined };
 
 /**
- * Three real servers and a client server in this process, on real files and real ports: a server is
- * stopped and started again within a tenth of a second, where a process of its own takes one.
+ * Three servers and a gateway in this process, using real files and ports. Restarting a server
+ * takes about 100 ms, compared with a second for a separate process.
  */
 export class HostedCluster {
   readonly folder = mkdtempSync(join(tmpdir(), 'gossip-raft-damage-'));
@@ -71,12 +71,12 @@ export class HostedCluster {
     return join(this.folder, 'data', id);
   }
 
-  /** What the server has told its operator since it was made. */
+  /** Returns everything the server has logged, across restarts. */
   logOf(id: string): string {
     return readFileSync(join(this.folder, 'data', 'logs', `${id}.log`), 'utf8');
   }
 
-  /** Returns the sentence with which it refused to start. */
+  /** Starts a server. Returns the error message if it refuses to start. */
   async startServer(id: string): Promise<string | undefined> {
     let fatal: string | undefined;
     const hosted: { current?: Hosted } = {};
@@ -88,7 +88,7 @@ export class HostedCluster {
         logFormat: 'text',
         settings: serverSettings(this.configurationPath, {}),
         hasTextRecords: false,
-        // A process would end here.
+        // A standalone server process would exit here.
         onFatal: sentence => {
           fatal = sentence;
           if (hosted.current !== undefined) hosted.current.fatal = sentence;
@@ -106,7 +106,7 @@ export class HostedCluster {
     }
   }
 
-  /** The sentence with which a running server has ended itself. */
+  /** Returns the fatal error that stopped a running server, if any. */
   fatalOf(id: string): string | undefined {
     return this.#servers.get(id)?.fatal;
   }
@@ -117,12 +117,14 @@ export class HostedCluster {
     await hosted?.server.stop();
   }
 
-  /** As a kill leaves it: what is on the disk now, and nothing that a clean stop would add. */
+  /**
+   * Simulates kill -9: keeps the files as they are now and discards what the clean shutdown writes.
+   */
   async crashServer(id: string): Promise<void> {
     const directory = this.directoryOf(id);
     const image = `${directory}.image`;
     cpSync(directory, image, { recursive: true });
-    // Nothing that comes to the disk from now on is told to anybody.
+    // Later writes are discarded, so the server must not acknowledge them.
     this.#servers.get(id)?.server.silence();
     await this.stopServer(id);
     rmSync(directory, { recursive: true });
@@ -135,7 +137,7 @@ export class HostedCluster {
     path: string,
     body?: unknown,
   ): Promise<{ readonly status: number; readonly text: string }> {
-    // The machine may be busy: what counts is that there is an answer, and which.
+    // Use a long deadline: the trials check correctness, and the machine may be busy.
     const headers = {
       'content-type': 'application/json',
       'x-gossip-raft': '1',

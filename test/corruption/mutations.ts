@@ -5,55 +5,57 @@ import { nodeFileSystem } from '../../src/storage/fs/file-system.ts';
 import { DurableJsonAdapter, Metadata } from '../../src/storage/metadata/metadata.ts';
 import { newDocument } from '../../src/storage/metadata/metadata-document.ts';
 
-/** The directories that a mutation can take something from. */
+/** The data directories available to a mutation. */
 export type Scene = {
-  /** Of the server that is stopped, and whose files are damaged. */
+  /** Directory of the stopped server whose files are corrupted. */
   readonly victim: string;
-  /** Of another one, that runs. */
+  /** Directory of another, running server. */
   readonly other: string;
-  /** Copies of the victim's directory: of its last stop but one, and of the one before that. */
+  /** Copies of the victim's directory from its two previous shutdowns, newest first. */
   readonly older: readonly string[];
   readonly random: Random;
 };
 
-/** What may come of it. */
+/** How the server must react to a mutation. */
 export type Expectation =
-  /** The server serves, and has everything again by itself. */
+  /** The server keeps running and repairs its data without an operator. */
   | 'heals'
-  /** It does not start, or it stops, with a sentence. */
+  /** The server refuses to start, or stops, with an error message. */
   | 'refuses'
   | 'either';
 
 export type Mutation = {
   readonly what: string;
   readonly expected: Expectation;
-  /** Damages something; undefined: there is nothing like it, or it would be as before. */
+  /** Corrupts files. Returns undefined if the file does not exist or would be unchanged. */
   apply(scene: Scene): Damage | undefined;
 };
 
 type Damage = {
   readonly file: string;
-  /** When the server serves, it has told its operator of the file. */
+  /** Whether a server that recovers must name the file in its log. */
   readonly isTold: boolean;
 };
 
-/** A sound file, and what there is beside it. */
+/** The intact file that a corruption is applied to. */
 type Subject = {
   readonly name: string;
   readonly content: Buffer;
-  /** How much of it is more than zeros in advance. */
+  /** Length of the content without the preallocated zeros at its end. */
   readonly usedBytes: number;
   readonly random: Random;
 };
 
-/** What becomes of the content; undefined: the file goes. */
+/**
+ * A description, and a function that returns the corrupted content or undefined to delete the file.
+ */
 type Way = readonly [string, (subject: Subject) => Buffer | undefined];
 
-/** Nobody misses what they take: behind the last entry of a file anything may stand. */
-const harmless = ['is there twice over', 'has lost its last byte'];
+/** These corruptions lose no log entry, because bytes after a file's last entry are ignored. */
+const harmless = ['has its content duplicated', 'has lost its last byte'];
 
 const cut = (part: number): Way => [
-  `is cut after ${100 * part} % of it`,
+  `is truncated to ${100 * part} %`,
   ({ content, usedBytes }) => content.subarray(0, Math.floor(usedBytes * part)),
 ];
 const zeros = (what: string, from: number, sizeBytes: number): Way => [
@@ -64,7 +66,7 @@ const zeros = (what: string, from: number, sizeBytes: number): Way => [
   },
 ];
 const flip = (part: number): Way => [
-  `has a flipped bit at ${100 * part} % of it`,
+  `has a flipped bit at ${100 * part} %`,
   ({ content, usedBytes, random }) => {
     const broken = Buffer.from(content);
     const spread = Math.min(40, usedBytes >> 3);
@@ -75,19 +77,19 @@ const flip = (part: number): Way => [
 ];
 
 const ways: readonly Way[] = [
-  ['is gone', () => undefined],
+  ['is deleted', () => undefined],
   ['is empty', () => Buffer.alloc(0)],
-  ['is zeros', ({ content }) => Buffer.alloc(content.length)],
-  ['is there twice over', ({ content, usedBytes }) => twice(content, usedBytes)],
+  ['is zeroed', ({ content }) => Buffer.alloc(content.length)],
+  ['has its content duplicated', ({ content, usedBytes }) => twice(content, usedBytes)],
   ['has lost its last byte', ({ content, usedBytes }) => content.subarray(0, usedBytes - 1)],
   cut(0.2),
   cut(0.5),
   cut(0.9),
-  zeros('at its head', 0, 8),
-  zeros('at its head', 0, 96),
-  zeros('at its head', 0, 512),
+  zeros('at the start', 0, 8),
+  zeros('at the start', 0, 96),
+  zeros('at the start', 0, 512),
   zeros('in the middle', 0.5, 512),
-  zeros('at its end', 1, 200),
+  zeros('at the end', 1, 200),
   flip(0),
   flip(0.2),
   flip(0.4),
@@ -102,16 +104,16 @@ type Kind = {
   readonly what: string;
   readonly pattern: RegExp;
   readonly expected: Expectation;
-  /** The files of the kind, the oldest first. */
+  /** Which file of this kind to corrupt. */
   readonly place: 'oldest' | 'middle' | 'newest';
-  /** Is its operator told of it, when it was damaged so? */
+  /** Whether the server must report this corruption in its log. */
   readonly isTold: (how: string, usedBytes: number) => boolean;
 };
 
 const inLog = {
   pattern: /\.wal$/,
   expected: 'heals',
-  // In a small one a tenth of it is a mark, which nobody needs.
+  // In a small file the corruption may hit only a marker record, which loses no entry.
   isTold: (how: string, usedBytes: number) => !harmless.includes(how) && usedBytes > 2000,
 } as const;
 const inArchive = { pattern: /\.jrn$/, expected: 'heals', isTold: () => true } as const;
@@ -127,12 +129,12 @@ const kinds: readonly Kind[] = [
     pattern: /\.snap$/,
     expected: 'heals',
     place: 'newest',
-    isTold: how => how !== 'is gone',
+    isTold: how => how !== 'is deleted',
   },
   {
     what: 'metadata.json',
     pattern: /^metadata\.json$/,
-    // A flipped bit may fall into the white space of the text, which means nothing.
+    // A flipped bit may only change insignificant JSON whitespace.
     expected: 'either',
     place: 'newest',
     isTold: () => false,
@@ -169,14 +171,14 @@ const inOneFile = (kind: Kind, [how, change]: Way): Mutation => ({
   },
 });
 
-/** Another content under the name: an older one of the same file, or one of another file. */
+/** Replaces a file's content with an older version or with the content of another file. */
 const exchanged = (
   kind: Kind,
   how: string,
   expected: Expectation,
   find: (scene: Scene, name: string) => string | undefined,
 ): Mutation => ({
-  what: `${kind.what} is exchanged for ${how}`,
+  what: `${kind.what} is replaced by ${how}`,
   expected,
   apply: scene => {
     const name = fileOf(scene.victim, kind);
@@ -193,17 +195,17 @@ const exchanges = (kind: Kind): Mutation[] => [
   exchanged(kind, 'its older version', kind.expected, ({ older }, name) =>
     older[0] === undefined ? undefined : join(older[0], name),
   ),
-  exchanged(kind, 'an older one of its kind', kind.expected, ({ older }) => {
+  exchanged(kind, 'an older file of the same kind', kind.expected, ({ older }) => {
     const [directory] = older.slice(-1);
     const name = directory === undefined ? undefined : fileOf(directory, kind);
     return directory === undefined || name === undefined ? undefined : join(directory, name);
   }),
-  exchanged(kind, 'another one of its directory', kind.expected, ({ victim }, name) => {
+  exchanged(kind, 'another file from the same directory', kind.expected, ({ victim }, name) => {
     const beside = filesOf(victim, kind.pattern).filter(one => one !== name);
     return beside[0] === undefined ? undefined : join(victim, beside[0]);
   }),
-  // What is the same in all servers may be taken; what bears the mark of another one may not.
-  exchanged(kind, 'one of another server', 'either', ({ other }) => {
+  // A file that is identical on all servers may be accepted, but not one with another server's ID.
+  exchanged(kind, 'a file from another server', 'either', ({ other }) => {
     const name = fileOf(other, kind);
     return name === undefined ? undefined : join(other, name);
   }),
@@ -216,7 +218,7 @@ const allGone = (what: string, pattern: RegExp): Mutation => ({
     const names = filesOf(victim, pattern);
     for (const name of names) rmSync(join(victim, name));
     const file = names.at(-1);
-    // Of a snapshot that is gone nobody knows.
+    // The server cannot name a snapshot file that was deleted.
     return file === undefined ? undefined : { file, isTold: !file.endsWith('.snap') };
   },
 });
@@ -240,9 +242,11 @@ const replaced = (
   },
 });
 
-/** As after a crash between a snapshot and what follows it, and with the log gone besides. */
+/**
+ * Simulates a crash between writing a snapshot and archiving its entries, plus the loss of the log.
+ */
 const neverArchived: Mutation = {
-  what: 'what was to go to the archive is neither there nor in the log',
+  what: 'entries due for archiving are missing from both the archive and the log',
   expected: 'heals',
   apply: ({ victim }) => {
     const [last, newest] = filesOf(victim, /\.jrn$/).slice(-2);
@@ -263,22 +267,22 @@ const neverArchived: Mutation = {
 const everything = /^(?!lock$|damaged-)/;
 const directories: readonly Mutation[] = [
   neverArchived,
-  allGone('all log files are gone', /\.wal$/),
-  allGone('all archive files are gone', /\.jrn$/),
-  allGone('log and snapshot are gone', /\.(wal|snap)$/),
-  allGone('log and archive are gone', /\.(wal|jrn)$/),
-  allGone('snapshot and archive are gone', /\.(snap|jrn)$/),
-  allGone('everything but the metadata is gone', /\.(wal|snap|jrn)$/),
-  replaced('the directory is a copy that is a boot old', 'refuses', everything, s => s.older[0]),
-  replaced('the directory is a copy that is two boots old', 'refuses', everything, s => s.older[1]),
-  replaced('log, archive, snapshot are a boot old', 'heals', /\.(wal|jrn|snap)$/, s => s.older[0]),
-  replaced('log, archive, snapshot: two boots old', 'heals', /\.(wal|jrn|snap)$/, s => s.older[1]),
-  replaced('the log is a boot old', 'heals', /\.wal$/, s => s.older[0]),
-  replaced('the archive is two boots old', 'heals', /\.jrn$/, s => s.older[1]),
-  replaced('the snapshot is two boots old', 'heals', /\.snap$/, s => s.older[1]),
-  replaced('the directory is that of another server', 'refuses', everything, s => s.other),
-  replaced('the log is that of another server', 'refuses', /\.wal$/, s => s.other),
-  replaced('the archive is that of another server', 'either', /\.jrn$/, s => s.other),
+  allGone('all log files are deleted', /\.wal$/),
+  allGone('all archive files are deleted', /\.jrn$/),
+  allGone('log and snapshot are deleted', /\.(wal|snap)$/),
+  allGone('log and archive are deleted', /\.(wal|jrn)$/),
+  allGone('snapshot and archive are deleted', /\.(snap|jrn)$/),
+  allGone('everything but the metadata is deleted', /\.(wal|snap|jrn)$/),
+  replaced('the directory is rolled back by one boot', 'refuses', everything, s => s.older[0]),
+  replaced('the directory is rolled back by two boots', 'refuses', everything, s => s.older[1]),
+  replaced('data files are rolled back by one boot', 'heals', /\.(wal|jrn|snap)$/, s => s.older[0]),
+  replaced('data files are rolled back by two boots', 'heals', /\.(wal|jrn|snap)$/, s => s.older[1]),
+  replaced('the log is rolled back by one boot', 'heals', /\.wal$/, s => s.older[0]),
+  replaced('the archive is rolled back by two boots', 'heals', /\.jrn$/, s => s.older[1]),
+  replaced('the snapshot is rolled back by two boots', 'heals', /\.snap$/, s => s.older[1]),
+  replaced('the directory comes from another server', 'refuses', everything, s => s.other),
+  replaced('the log comes from another server', 'refuses', /\.wal$/, s => s.other),
+  replaced('the archive comes from another server', 'either', /\.jrn$/, s => s.other),
 ];
 
 export const mutations: readonly Mutation[] = [
@@ -286,7 +290,7 @@ export const mutations: readonly Mutation[] = [
   ...directories,
 ];
 
-/** The same ways, for a file that is no server's. */
+/** Returns every corrupted variant of an arbitrary file, such as a backup. */
 export const damagesOf = (name: string, content: Buffer, random: Random) =>
   ways.flatMap(([how, change]) => {
     const broken = change({ name, content, usedBytes: content.length, random });

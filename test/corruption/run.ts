@@ -3,8 +3,8 @@ import { forkDamage } from './fork-damage.ts';
 import { mutations } from './mutations.ts';
 
 /*
- * `npm run damage`: every file of a server damaged in every way, one after the other, in a cluster
- * of three that runs. `npm run damage -- 20 17`: twenty of them, chosen by the seed 17.
+ * `npm run damage` applies every corruption to every kind of file on one server of a running
+ * three-server cluster. `npm run damage -- 20 17` runs 20 trials, chosen with seed 17.
  */
 
 const count = Number(process.argv[2] ?? mutations.length);

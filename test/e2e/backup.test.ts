@@ -26,8 +26,8 @@ async function cli(cluster: TestCluster, ...words: readonly string[]): Promise<O
   );
 }
 
-test.serial('a cluster in one file, and another cluster from it', async t => {
-  // With logs that are cut meanwhile: a part of the entries comes from the archive.
+test.serial('a backup restores keys and journal entries into a new cluster', async t => {
+  // Force log compaction, so that some entries come from the archive.
   const limits = { snapshotIntervalBytes: 20_000, tailMaxBytes: 5000 };
   const cluster = await TestCluster.start(t, { limits });
   const writers = new Writers(cluster);
@@ -60,7 +60,7 @@ test.serial('a cluster in one file, and another cluster from it', async t => {
   t.regex(again.output, /already contains server data .* may be in use/);
 });
 
-test.serial('a restored cluster gives out nothing that the old one can have given out', async t => {
+test.serial('a restored cluster never reuses revisions, fencing tokens or session IDs', async t => {
   const cluster = await TestCluster.start(t);
   const first = await lock(cluster, 'door');
   const { body } = await cluster.send('PUT', '/v1/kv/a', '1');
@@ -68,7 +68,7 @@ test.serial('a restored cluster gives out nothing that the old one can have give
   const session = await openSession(cluster);
   const file = join(cluster.folder, 'cluster.backup');
   t.is((await cli(cluster, 'backup', file)).code, 0);
-  // The old cluster goes on: what it gives out now is in no backup.
+  // The old cluster keeps running and issues tokens and revisions that are not in the backup.
   const later = await lock(cluster, 'gate');
   await cluster.send('PUT', '/v1/kv/a', '2');
   const before = await cluster.view();
@@ -91,7 +91,7 @@ test.serial('a restored cluster gives out nothing that the old one can have give
   }
   t.is(await kindOfPut(other, session), 'sessionExpired');
   t.true((await openSession(other)) > 1e12);
-  // Who holds a lock, holds it until its time is over; its token is as good as before.
+  // A restored lock is held until its TTL expires, and its fencing token stays valid.
   const guarded = { 'x-lock': 'door', 'x-fencing-token': String(first) };
   t.is((await other.send('PUT', '/v1/kv/guarded', 'x', guarded)).status, 201);
 });
@@ -118,7 +118,7 @@ const openSession = (cluster: TestCluster): Promise<number> =>
     return sessionId ?? 0;
   });
 
-/** What becomes of a put in a session. */
+/** Sends a put in the given session and returns the type of its result. */
 const kindOfPut = (cluster: TestCluster, session: number): Promise<string | undefined> =>
   withLeader(cluster, async connection => {
     const acks = connection.openAcks(session);
@@ -139,7 +139,7 @@ const kindOfPut = (cluster: TestCluster, session: number): Promise<string | unde
     return found;
   });
 
-test.serial('a backup of format 1 is restored, and a backup of nothing is not', async t => {
+test.serial('restore accepts a format 1 backup and rejects an empty backup', async t => {
   const other = await TestCluster.create(t);
   const restored = await cli(other, 'restore', 'test/fixtures/format-1.backup');
   t.is(restored.code, 0, restored.output);
@@ -176,12 +176,13 @@ test.serial('a backup of format 1 is restored, and a backup of nothing is not', 
 });
 
 test.serial(
-  'a backup under load is whole, while the log is cut and a large value comes and goes',
+  'a backup under load is consistent despite compaction and a large value in the key history',
   async t => {
     const limits = { snapshotIntervalBytes: 20_000, tailMaxBytes: 5000 };
-    // To put such a value into a snapshot takes longer than a fast election on a busy machine.
+    // On a busy machine, snapshotting this value takes longer than the fast election timeout.
     const cluster = await TestCluster.start(t, { limits, timing: 'default' });
-    // As text it has 42 MiB, more than fits into one message; and it stays in the past of the keys.
+    // As JSON this value is 42 MiB, too large for one message. It stays in the history after
+    // deletion.
     const value = Buffer.alloc(7 * 1024 * 1024, 1);
     t.is((await cluster.send('PUT', '/v1/kv/large', value)).status, 201);
     t.is((await cluster.send('DELETE', '/v1/kv/large')).status, 200);
@@ -218,7 +219,7 @@ test.serial(
 const objectsIn = (data: Uint8Array): string[] =>
   (JSON.parse(Buffer.from(data).toString()) as unknown[]).map(one => JSON.stringify(one));
 
-test.serial('a damaged backup makes nothing', async t => {
+test.serial('restore rejects a corrupt backup and creates no data directory', async t => {
   const cluster = await TestCluster.start(t);
   await cluster.put(Array.from({ length: 100 }, (_, number) => ({ number })));
   const file = join(cluster.folder, 'cluster.backup');

@@ -17,7 +17,7 @@ const run = (...flags: readonly string[]): Promise<Ended> =>
 
 const sentence = /^[^\n]+\n$/;
 
-test.serial('a data directory that is in use, foreign, or corrupt is refused', async t => {
+test.serial('a server refuses a data directory that is in use, from another cluster or corrupt', async t => {
   const cluster = await TestCluster.start(t, { count: 1 });
   await cluster.put([{ a: 1 }, { b: 2 }]);
   const config = join(cluster.folder, 'n0.json');
@@ -51,20 +51,20 @@ test.serial('a data directory that is in use, foreign, or corrupt is refused', a
 });
 
 test.serial(
-  'a stranger, another cluster and garbage are refused, and said so in the log',
+  'a server rejects and logs messages from another cluster',
   async t => {
     const cluster = await TestCluster.start(t, { count: 2 });
     const folder = join(cluster.folder, 'strange');
     mkdirSync(folder);
     const document = JSON.parse(readFileSync(join(cluster.folder, 'n0.json'), 'utf8'));
     const strange = join(folder, 'c.json');
-    // It calls itself n1 of another cluster, on a port of its own.
+    // Start a server that is also named n1 but has another cluster name and port.
     const [port = 0] = await freePorts(1);
     const nodes = { ...document.nodes, n1: { host: 'localhost', port } };
     writeFileSync(strange, JSON.stringify({ ...document, nodes, clusterName: 'strange' }));
     const child = execFile(process.execPath, ['dist/main.js', 'server', 'n1', '--config', strange]);
     t.teardown(() => child.kill('SIGKILL'));
-    await until('n0 refuses it', () =>
+    await until('n0 to reject the message', () =>
       /rejected a message from .*"n1" belongs to the cluster "strange"/.test(cluster.output('n0')),
     );
     const leader = await cluster.leader();

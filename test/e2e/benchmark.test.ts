@@ -8,9 +8,9 @@ import { missingProgram, testUnless } from '../fixtures/prerequisites.ts';
 const test = testUnless(missingProgram('h2load'));
 const scale = 0.001;
 
-/* Of a benchmark on a machine with others at work, only this can be judged: is it right? */
+/* Timings are unreliable on a shared machine, so this test checks only correctness. */
 
-test('under every load of the benchmark nothing is lost, doubled, made up or refused', async t => {
+test('the benchmark suites run without lost, duplicate, phantom or rejected writes', async t => {
   const folder = mkdtempSync(join(tmpdir(), 'gossip-raft-report-'));
   t.teardown(() => rmSync(folder, { recursive: true }));
   const names = ['smoke', 'sizes', 'watch', 'start', 'restart', 'endurance'] as const;

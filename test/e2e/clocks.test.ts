@@ -8,7 +8,7 @@ import { until } from '../fixtures/until.ts';
 
 const asText = { 'content-type': 'text/plain' };
 const aheadMs = 25 * 60 * 60 * 1000;
-/** A process with this flag believes that it is tomorrow. */
+/** A Node.js flag that moves `Date.now()` 25 hours ahead. */
 const isAhead = `--import=data:text/javascript,const now=Date.now;Date.now=()=>now()+${aheadMs}`;
 
 const transferTo = (cluster: TestCluster, id: string): Promise<string> =>
@@ -20,7 +20,7 @@ const transferTo = (cluster: TestCluster, id: string): Promise<string> =>
   });
 
 test.serial(
-  'a leader whose clock is 25 hours ahead stops no time, and ages nothing by a day',
+  'a leader whose clock is 25 hours ahead neither stalls TTLs nor expires idempotency keys',
   async t => {
     const cluster = await TestCluster.create(t);
     cluster.startServer('n0', [isAhead]);
@@ -36,12 +36,12 @@ test.serial(
     t.is((await cluster.send(ttl.method, ttl.path, 'gone', asText)).status, 201);
     t.is((await cluster.send('POST', '/v1/locks/l/acquire', '{"holder":"x","ttl":2}')).status, 200);
     await transferTo(cluster, 'n2');
-    // The time in which nobody led comes on top, and no day.
-    await until('the key is gone', async () => {
+    // Expiry may be delayed by the time without a leader, but not by the clock skew.
+    await until('the key to expire', async () => {
       const { status } = await cluster.send('GET', '/v1/kv/soon');
       return status === 404;
     });
-    await until('another gets the lock', async () => {
+    await until('another holder to acquire the lock', async () => {
       const { status } = await cluster.send(
         'POST',
         '/v1/locks/l/acquire',
@@ -56,10 +56,10 @@ test.serial(
 );
 
 test.serial(
-  'without room for idempotency keys new ones get 429, and none counts twice',
+  'a full idempotency store rejects new keys with 429 and still deduplicates old ones',
   async t => {
     const mebibyte = 1024 * 1024;
-    // With what was answered, a key takes 76 bytes.
+    // Each key takes 76 bytes including its stored result.
     const wanted = mebibyte / 64;
     const cluster = await TestCluster.start(t, { limits: { idempotencyMaxBytes: mebibyte } });
     const client = connect({ config: join(cluster.folder, 'client.json') });

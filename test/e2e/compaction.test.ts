@@ -12,7 +12,7 @@ const more = (writers: Writers, count: number): Promise<unknown> => {
   return until(`${count} more acknowledged entries`, () => writers.ackedCount >= enough);
 };
 
-/** First entries of the log files of a server. */
+/** Returns the first index of each of a server's log files. */
 const logFiles = (cluster: TestCluster, id: string): number[] =>
   readdirSync(join(cluster.folder, 'data', id)).flatMap(name => {
     const digits = /^log-(\d+)\.wal$/.exec(name)?.[1];
@@ -21,7 +21,7 @@ const logFiles = (cluster: TestCluster, id: string): number[] =>
 
 const isCut = (cluster: TestCluster, id: string): boolean => Math.min(...logFiles(cluster, id)) > 1;
 
-test.serial('logs are cut, a server that was away takes a snapshot, and all is there', async t => {
+test.serial('a server that missed compacted entries catches up from a snapshot', async t => {
   const cluster = await TestCluster.start(t, { limits });
   const writers = new Writers(cluster);
   await cluster.send('PUT', '/v1/kv/early', 'kept');
@@ -29,15 +29,15 @@ test.serial('logs are cut, a server that was away takes a snapshot, and all is t
   const away = cluster.ids.find(id => !cluster.output(id).includes('election won')) ?? '';
   await cluster.kill(away);
   const present = cluster.ids.filter(id => id !== away);
-  await until('the logs of the others are cut', () => present.every(id => isCut(cluster, id)));
+  await until('the other servers to compact their logs', () => present.every(id => isCut(cluster, id)));
   await more(writers, 40);
   cluster.startServer(away);
-  await until('it takes a snapshot', () =>
+  await until('the snapshot to be installed', () =>
     cluster.output(away).includes('installed a snapshot at'),
   );
   await cluster.reaches('GREEN');
   await more(writers, 40);
-  // Also with the snapshot and archive that came from elsewhere.
+  // A restart must also work from the snapshot and archive received from a peer.
   await cluster.kill(...cluster.ids);
   for (const id of cluster.ids) cluster.startServer(id);
   await cluster.reaches('GREEN');
@@ -50,21 +50,21 @@ test.serial('logs are cut, a server that was away takes a snapshot, and all is t
   }
 });
 
-test.serial('what came after a fetched snapshot survives a restart', async t => {
+test.serial('entries appended after an installed snapshot survive a restart', async t => {
   const cluster = await TestCluster.start(t, { limits });
   const writers = new Writers(cluster);
   await more(writers, 40);
   const away = cluster.ids.find(id => !cluster.output(id).includes('election won')) ?? '';
   await cluster.kill(away);
-  await until('the others’ logs are cut', () =>
+  await until('the other servers to compact their logs', () =>
     cluster.ids.every(id => id === away || isCut(cluster, id)),
   );
   await writers.stop();
   cluster.startServer(away);
-  await until('it takes a snapshot', () =>
+  await until('the snapshot to be installed', () =>
     cluster.output(away).includes('installed a snapshot at'),
   );
-  // Too little for a snapshot of its own.
+  // Too few entries to trigger a local snapshot.
   for (let number = 0; number < 10; number += 1) await cluster.put([{ number }]);
   const entries = await cluster.entries();
   for (let time = 0; time < 2; time += 1) {
@@ -75,16 +75,16 @@ test.serial('what came after a fetched snapshot survives a restart', async t => 
     entries.push(...(await cluster.entries()).slice(entries.length));
     cluster.startServer(away);
     const log = new RegExp(`up to entry ${index} of`);
-    await until('it has only pulled what is new', () => log.test(cluster.output(away)));
-    t.is(cluster.output(away).split('installed a snapshot at').length, 2, 'one snapshot is enough');
+    await until('the server to pull the new entry', () => log.test(cluster.output(away)));
+    t.is(cluster.output(away).split('installed a snapshot at').length, 2, 'only one snapshot is installed');
   }
 });
 
-test.serial('a new member begins with a snapshot', async t => {
+test.serial('a new member installs a snapshot when the log is compacted', async t => {
   const cluster = await TestCluster.start(t, { limits });
   const writers = new Writers(cluster);
-  await until('the logs are cut', () => cluster.ids.every(id => isCut(cluster, id)));
-  // After a restart, a log knows only of what its files hold.
+  await until('all logs to be compacted', () => cluster.ids.every(id => isCut(cluster, id)));
+  // Restart, so that no server still has the compacted entries in memory.
   await cluster.kill(...cluster.ids);
   for (const id of cluster.ids) cluster.startServer(id);
   await cluster.reaches('GREEN');
@@ -95,7 +95,7 @@ test.serial('a new member begins with a snapshot', async t => {
   await writers.check(t);
 });
 
-test.serial('a retention rule drops the oldest entries, and the answer says so', async t => {
+test.serial('retention drops the oldest journal entries, and reads report first_kept', async t => {
   const cluster = await TestCluster.start(t, { limits, retention: { entriesMaxBytes: 30_000 } });
   const writers = new Writers(cluster);
   type Page = { entries: { seq: number }[]; first_kept: number; last: number };

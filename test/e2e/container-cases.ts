@@ -14,7 +14,7 @@ export type ContainerCase = {
 
 const cycles = 20;
 
-/** A driver as an agent has it, and what a test wants to be run. */
+/** Creates a Docker driver, configured as in an agent, and a helper that starts a unit with it. */
 function driverFor(t: ExecutionContext, podman: Podman) {
   process.env['DOCKER_HOST'] = `unix://${podman.socketPath}`;
   const folder = mkdtempSync(join(tmpdir(), 'gossip-raft-agent-'));
@@ -37,13 +37,13 @@ function driverFor(t: ExecutionContext, podman: Podman) {
 }
 
 const isWell = (running: Running): Promise<true> =>
-  until('it is well', async () => (await running.check()) === '');
+  until('the instance to become healthy', async () => (await running.check()) === '');
 
 const health = { intervalMs: 500, timeoutMs: 2000, retries: 10, startMs: 0 };
 
 export const containerCases: readonly ContainerCase[] = [
   {
-    title: 'a unit starts in its order, is found by the next agent, and leaves nothing',
+    title: 'a unit starts in dependency order, is adopted by a new driver and is cleaned up',
     play: async (t, podman) => {
       const { open, start } = driverFor(t, podman);
       const { web, image } = podman;
@@ -54,7 +54,7 @@ export const containerCases: readonly ContainerCase[] = [
           {
             ...{ ...web, isReadOnly: true, memoryFolders: ['/tmp'] },
             after: [{ service: 'store', is: 'healthy' }],
-            // By its name, in a network of their own.
+            // Services of a unit resolve each other by name on their private network.
             health: { ...health, command: ['busybox', 'wget', '-O-', 'http://store/made'] },
           },
           {
@@ -81,7 +81,7 @@ export const containerCases: readonly ContainerCase[] = [
     },
   },
   {
-    title: 'a container may do nothing that it does not need, and reads what it was given',
+    title: 'a container has no capabilities, receives its environment and needs an allowed image',
     play: async (t, podman) => {
       const { start, folder } = driverFor(t, podman);
       const { image } = podman;
@@ -107,7 +107,7 @@ export const containerCases: readonly ContainerCase[] = [
     },
   },
   {
-    title: 'a container that eats its memory is killed, and the reason is told',
+    title: 'a container that exceeds its memory limit is killed and the reason is reported',
     play: async (t, podman) => {
       const { start } = driverFor(t, podman);
       const { image } = podman;
@@ -121,7 +121,7 @@ export const containerCases: readonly ContainerCase[] = [
     },
   },
   {
-    title: 'what runs outlives its engine, whose silence is no end of it',
+    title: 'an instance is not reported as ended while the container engine is down',
     play: async (t, podman) => {
       const { open, start } = driverFor(t, podman);
       const running = await start('five', { services: [podman.web] });
@@ -141,7 +141,7 @@ export const containerCases: readonly ContainerCase[] = [
     },
   },
   {
-    title: 'what is unwanted before it runs leaves nothing',
+    title: 'cancelling a start removes the containers created so far',
     play: async (t, podman) => {
       const { start } = driverFor(t, podman);
       const { web, image } = podman;
@@ -149,14 +149,14 @@ export const containerCases: readonly ContainerCase[] = [
       const waits = { ...web, after: [{ service: 'make', is: 'completed' }] };
       const make = { name: 'make', image, command: ['sleep', '1000'] };
       const starting = start('six', { services: [waits, make] }, unwanted.signal);
-      await until('its first container', async () => (await podman.run('ps', '-q')) !== '');
-      unwanted.abort(new Error('nobody wants it'));
-      await t.throwsAsync(starting, { message: 'nobody wants it' });
+      await until('the first container', async () => (await podman.run('ps', '-q')) !== '');
+      unwanted.abort(new Error('start cancelled'));
+      await t.throwsAsync(starting, { message: 'start cancelled' });
       t.true(await podman.isEmpty());
     },
   },
   {
-    title: `${cycles} starts and ends leave nothing`,
+    title: `${cycles} start and kill cycles leak no resources`,
     play: async (t, podman) => {
       const { start } = driverFor(t, podman);
       const times: number[] = [];

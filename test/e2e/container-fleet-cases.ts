@@ -15,7 +15,7 @@ async function startFleet(t: ExecutionContext, { socketPath }: Podman): Promise<
   process.env['DOCKER_HOST'] = `unix://${socketPath}`;
   const fleet = await Fleet.start(t, { allow: { images: ['localhost/busybox'] } }, 'docker');
   const { cluster } = fleet;
-  // Agents outlive their servers, and would wait for an engine that is not there any more.
+  // Agents outlive their servers and would keep waiting for the stopped container engine.
   t.teardown(async () => {
     await cluster.kill(...cluster.ids.filter(id => cluster.process(id).signalCode === null));
     for (const pid of cluster.ids.map(id => fleet.agentOf(id))) {
@@ -47,7 +47,7 @@ services:
 
 export const containerFleetCases: readonly ContainerCase[] = [
   {
-    title: 'containers are deployed over TCP, moved without a gap, adopted, and put elsewhere',
+    title: 'containers are deployed over TCP, moved without downtime, adopted and rescheduled',
     play: async (t, podman) => {
       const fleet = await startFleet(t, podman);
       const { cluster } = fleet;
@@ -62,9 +62,9 @@ export const containerFleetCases: readonly ContainerCase[] = [
       let [one] = await fleet.areWell(1);
       const container = (await podman.run('ps', '--quiet')).trim();
       t.regex(await podman.run('inspect', container), /WORD=café 日本/);
-      // There is nothing for them, and it is said.
+      // httpd answers these probes with 404 and logs them, which the test checks below.
       const visitors = new Visitors(port);
-      await until('the port is served', () => visitors.last !== '');
+      await until('a response on the published port', () => visitors.last !== '');
       for (let move = 0; one !== undefined && move < moves; move += 1) one = await fleet.move(one);
       await visitors.leave();
       t.deepEqual(visitors.failures, []);
@@ -76,13 +76,13 @@ export const containerFleetCases: readonly ContainerCase[] = [
       const node = one?.node ?? '';
       const agent = fleet.agentOf(node);
       process.kill(agent, 'SIGKILL');
-      await until('another agent', () => ![0, agent].includes(fleet.agentOf(node)));
+      await until('the agent to restart', () => ![0, agent].includes(fleet.agentOf(node)));
       await cluster.kill(node);
       const elsewhere = async (): Promise<Instance | false | undefined> => {
         const [last] = await fleet.areWell(1);
         return last?.node !== node && last;
       };
-      const last = await until('it runs on another server', elsewhere, patienceMs);
+      const last = await until('the instance to run on another server', elsewhere, patienceMs);
       t.deepEqual(await epochsIn(podman), [last.epoch]);
       await fleet.say({ op: 'services.remove', name: 'shop', by: 'somebody' });
       t.true(await podman.isEmpty());

@@ -5,7 +5,7 @@ import { testUnless } from '../fixtures/prerequisites.ts';
 import { containerCases } from './container-cases.ts';
 import { containerFleetCases } from './container-fleet-cases.ts';
 
-/* Services in real containers, on a machine of their own. */
+/* Runs services in real containers, inside isolated Linux namespaces. */
 
 if (isApart) {
   const podman = new Podman();
@@ -16,7 +16,7 @@ if (isApart) {
   }
 } else {
   const missing = await problemApart(['podman', 'runc', 'iptables', 'busybox']);
-  testUnless(missing)('services run in the containers of a real engine', async t => {
+  testUnless(missing)('services run in Podman containers', async t => {
     const output = await testApart('test/e2e/containers.test.ts');
     t.log(output);
     t.true(output.includes(`${containerCases.length + containerFleetCases.length} tests passed`));

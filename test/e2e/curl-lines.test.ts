@@ -4,18 +4,18 @@ import { promisify } from 'node:util';
 import test from 'ava';
 import { TestCluster } from '../fixtures/test-cluster.ts';
 
-/* Whoever pastes a line of the documentation into a shell gets what stands beside it. */
+/* Runs the curl examples from the documentation and from error hints against a real cluster. */
 
 const run = promisify(execFile);
 const documents = ['README.md', 'docs/http.md', 'docs/operating.md'];
 const base = 'http://127.0.0.1:8000';
-/** A watch has no end of its own. */
+/** Time limit for curl, needed because a watch never ends. */
 const patienceSeconds = 3;
 
 type Example = {
   readonly document: string;
   readonly line: string;
-  /** The JSON that the document shows below it. */
+  /** The example response that follows the command in the document, if any. */
   readonly shown: string | undefined;
 };
 
@@ -41,7 +41,7 @@ async function answerOf(line: string, url: string): Promise<{ status: number; te
   return { status: Number(stdout.slice(place + 1)), text: stdout.slice(0, place) };
 }
 
-test('every curl line of the documentation works, and answers as the documentation shows', async t => {
+test('every curl example in the documentation succeeds and returns the documented fields', async t => {
   const examples = documents.flatMap(examplesOf);
   t.true(examples.length >= 15, `${examples.length} lines`);
   const cluster = await TestCluster.start(t);
@@ -56,7 +56,7 @@ test('every curl line of the documentation works, and answers as the documentati
   }
 });
 
-test('the line that a refusal shows works', async t => {
+test('the curl command suggested in an error hint succeeds', async t => {
   const cluster = await TestCluster.start(t, { count: 1 });
   const refused = [
     `curl -s -X POST ${base}/v1/kv/visits/incr`,

@@ -1,11 +1,11 @@
 import test from 'ava';
 import { forkDamage } from '../corruption/fork-damage.ts';
 
-/** The same ones each time; `npm run damage` tries all of them. */
+/** A fixed sample of the trials. `npm run damage` runs all of them. */
 const trialsMax = 40;
 const seed = 1;
 
-test('whatever happens to the files of one server of three, it heals or says what to do, and nothing is lost', async t => {
+test('a server with corrupt files repairs itself or gives an actionable error, and no write is lost', async t => {
   t.timeout(300_000);
   let count = 0;
   const problems = await forkDamage({ seed, count: trialsMax }, () => {

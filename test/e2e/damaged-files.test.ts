@@ -9,7 +9,7 @@ type Page = { readonly entries: readonly { readonly seq: number; readonly data: 
 const batchSize = 50;
 const batchCount = 60;
 
-/** Everything that was posted, as the server (or the leader) reads it; undefined when it cannot. */
+/** Reads the journal from one server, or from the leader. Returns undefined if it is incomplete. */
 async function readAll(cluster: TestCluster, server = ''): Promise<string | undefined> {
   const found: unknown[] = [];
   while (found.length < batchSize * batchCount) {
@@ -17,23 +17,23 @@ async function readAll(cluster: TestCluster, server = ''): Promise<string | unde
     const { status, body } = await cluster.get<Page>(path);
     if (status !== 200 || body.entries.length === 0) return undefined;
     const isInOrder = body.entries.every(({ seq }, place) => seq === found.length + place + 1);
-    if (!isInOrder) throw new Error('an answer skips or renumbers objects');
+    if (!isInOrder) throw new Error('the response skips or renumbers entries');
     found.push(...body.entries.map(({ data }) => data));
   }
   return JSON.stringify(found);
 }
 
-/** Ways in which one file of a directory is lost. */
+/** Ways to corrupt or delete one file of a data directory. */
 const damages: readonly (readonly [string, RegExp, (content: Buffer) => Buffer | undefined])[] = [
-  ['an archive file that is gone', /\.jrn$/, () => undefined],
-  ['an archive file with zeros', /\.jrn$/, content => content.fill(0, 100, 600)],
-  ['a log file that is gone', /\.wal$/, () => undefined],
-  ['a log file without its head', /\.wal$/, content => content.fill(0, 0, 96)],
-  ['a log file that is cut', /\.wal$/, content => content.subarray(0, 300)],
+  ['a deleted archive file', /\.jrn$/, () => undefined],
+  ['a partly zeroed archive file', /\.jrn$/, content => content.fill(0, 100, 600)],
+  ['a deleted log file', /\.wal$/, () => undefined],
+  ['a log file with a zeroed header', /\.wal$/, content => content.fill(0, 0, 96)],
+  ['a truncated log file', /\.wal$/, content => content.subarray(0, 300)],
   ['a snapshot with a flipped bit', /\.snap$/, content => content.fill(0x55, 60, 61)],
 ];
 
-test('a server whose files are damaged, in one way after another, heals by itself and answers nothing wrong', async t => {
+test('a server repairs each kind of corrupt file and never returns wrong data', async t => {
   t.timeout(300_000);
   const limits = { snapshotIntervalBytes: 60_000 };
   const cluster = await TestCluster.start(t, { limits });
@@ -53,16 +53,16 @@ test('a server whose files are damaged, in one way after another, heals by itsel
   for (const [what, pattern, damage] of damages) {
     await cluster.kill('n1');
     const names = readdirSync(folder).filter(name => pattern.test(name));
-    t.true(names.length > 0, `${what}: there is one`);
+    t.true(names.length > 0, `${what}: a matching file exists`);
     const path = join(folder, names.toSorted((a, b) => (a < b ? -1 : 1)).at(-1) ?? '');
     const broken = damage(readFileSync(path));
     if (broken === undefined) rmSync(path);
     else writeFileSync(path, broken);
     cluster.startServer('n1');
     t.is(await readAll(cluster), expected, `${what}: a linearizable read`);
-    const healed = await until(`${what} is healed`, () => readAll(cluster, '&server=n1'));
+    const healed = await until(`the repair of ${what}`, () => readAll(cluster, '&server=n1'));
     t.is(healed, expected, what);
-    await until(`${what}: everybody takes part`, async () => {
+    await until(`GREEN health after ${what}`, async () => {
       const { health } = await cluster.view();
       return health === 'GREEN';
     });
@@ -70,7 +70,7 @@ test('a server whose files are damaged, in one way after another, heals by itsel
   }
 });
 
-test('what all servers have lost is named by health, and refused; everything else goes on', async t => {
+test('entries corrupt on all servers are reported by health and return 503, while other requests succeed', async t => {
   const cluster = await TestCluster.start(t, { limits: { snapshotIntervalBytes: 30_000 } });
   const objects = Array.from({ length: batchSize }, (_, place) => ({
     place,
@@ -92,9 +92,9 @@ test('what all servers have lost is named by health, and refused; everything els
   for (const id of cluster.ids) cluster.startServer(id);
   await cluster.leader();
   const lastSeq = Math.max(...files.map(file => file.lastSeq));
-  const { health, reason } = await until('health names the files', async () => {
+  const { health, reason } = await until('the health report to name the files', async () => {
     const view = await cluster.view();
-    // A disk that does not keep up for a moment costs a leader its office.
+    // Also wait for a leader, because a brief disk stall can cause an election.
     const isNamed = files.every(({ name }) => view.reason.includes(name));
     return isNamed && view.leader !== null ? view : undefined;
   });

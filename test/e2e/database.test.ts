@@ -5,12 +5,12 @@ import Database from 'libsql';
 import { TestCluster } from '../fixtures/test-cluster.ts';
 import { until } from '../fixtures/until.ts';
 
-/* `raft.db`: read by people with SQL while the server writes it. */
+/* Tests reading the SQLite mirror `raft.db` while the server writes it. */
 
 const pathOf = (cluster: TestCluster, id: string): string =>
   join(cluster.folder, 'data', id, 'raft.db');
 
-/** What a reader sees who opens the file, asks once, and goes. */
+/** Opens the database read-only, runs one query and closes it. */
 function ask(cluster: TestCluster, id: string, sql: string): readonly unknown[] {
   const database = new Database(pathOf(cluster, id), { readonly: true });
   try {
@@ -29,7 +29,7 @@ const addJobs = async (cluster: TestCluster, count: number): Promise<void> => {
   if (answer.status !== 201) throw new Error(answer.body);
 };
 
-test('readers and the server share the file, also when it is killed, and it follows within a second', async t => {
+test('raft.db is readable during writes, catches up with the log and survives kill -9', async t => {
   const cluster = await TestCluster.start(t, { hasDatabase: true });
   let isOver = false;
   const writing = (async () => {
@@ -39,7 +39,7 @@ test('readers and the server share the file, also when it is killed, and it foll
   })();
   const seen: number[] = [];
   const jobsThere = 'SELECT count(*) FROM jobs';
-  await until('there are jobs', () => Number(ask(cluster, 'n0', jobsThere)) > 0);
+  await until('the first jobs', () => Number(ask(cluster, 'n0', jobsThere)) > 0);
   for (let read = 0; read < 200; read += 1) {
     const [[jobs, applied]] = ask(
       cluster,
@@ -58,7 +58,7 @@ test('readers and the server share the file, also when it is killed, and it foll
   const count = await writing;
   for (const id of cluster.ids) {
     const ready = `SELECT ready FROM queues WHERE name = 'mail'`;
-    await until(`${id} tells of all`, () => String(ask(cluster, id, ready)) === String(count));
+    await until(`all jobs in the database of ${id}`, () => String(ask(cluster, id, ready)) === String(count));
     t.is(String(ask(cluster, id, jobsThere)), String(count));
   }
   t.regex(
@@ -69,7 +69,7 @@ test('readers and the server share the file, also when it is killed, and it foll
   t.is(String(ask(cluster, 'n0', 'PRAGMA integrity_check')), 'ok');
 });
 
-test('a file that is none is made anew at the start', async t => {
+test('a corrupt raft.db is rebuilt at startup', async t => {
   const cluster = await TestCluster.start(t, { count: 1, hasDatabase: true });
   await addJobs(cluster, 2500);
   await cluster.kill('n0');
@@ -79,7 +79,7 @@ test('a file that is none is made anew at the start', async t => {
   );
   cluster.startServer('n0');
   const sql = 'SELECT count(*), min(payload), max(state) FROM jobs';
-  await until('all jobs are there again', () => {
+  await until('the jobs table to be rebuilt', () => {
     try {
       return String(ask(cluster, 'n0', sql)) === '2500,{"number":0},ready';
     } catch {

@@ -6,21 +6,21 @@ import { LocalCluster } from '../fixtures/local-cluster.ts';
 import { TestCluster } from '../fixtures/test-cluster.ts';
 import { until } from '../fixtures/until.ts';
 
-/** Longer than an election of the fast profile. */
+/** Longer than the election timeout of the fast profile. */
 const silenceMs = 1000;
 
-test.serial('what was refused is shown with the reason, and done when it can be', async t => {
+test.serial('a rejected membership edit is shown with its reason and applied once it is safe', async t => {
   const cluster = await TestCluster.start(t);
   await cluster.reaches('GREEN');
   await cluster.kill('n2');
-  await until('n2 is known to be away', async () => {
+  await until('n2 to be seen as down', async () => {
     const { members } = await cluster.view();
     return (members.find(({ id }) => id === 'n2')?.age_ms ?? 0) > silenceMs;
   });
-  // Of n0 and n2, one is away: that would be no majority.
+  // With n2 down, a cluster of n0 and n2 would have no majority.
   await cluster.plan(['n0', 'n2']);
   cluster.writeFiles('n0');
-  const shown = await until('a refusal', async () => {
+  const shown = await until('the rejection', async () => {
     const { changes } = await cluster.view();
     return changes.find(text => text.includes('removal of n1: rejected'));
   });
@@ -30,11 +30,11 @@ test.serial('what was refused is shown with the reason, and done when it can be'
   );
   cluster.startServer('n2');
   await cluster.isSettled();
-  t.is(cluster.output('n0').match(/removal of n1: rejected/g)?.length, 1, 'it is said once');
+  t.is(cluster.output('n0').match(/removal of n1: rejected/g)?.length, 1, 'the rejection is logged once');
 });
 
 test.serial(
-  'an address at which the leader cannot listen is refused, and corrected by the file',
+  'an edit to an address the leader cannot listen on is rejected and can be reverted',
   async t => {
     const cluster = await TestCluster.start(t, { timing: 'default' });
     const leader = await cluster.leader();
@@ -42,30 +42,30 @@ test.serial(
     const before = paths.map(path => readFileSync(path, 'utf8'));
     for (const [place, path] of paths.entries()) {
       const document = JSON.parse(before[place] ?? '');
-      // There the client server listens.
+      // The gateway already uses this port.
       document.nodes[leader].port = cluster.clientPort;
       writeFileSync(path, JSON.stringify(document));
     }
-    await until('it is refused', () =>
+    await until('the rejection', () =>
       cluster.output(leader).includes(`the leader ${leader} cannot listen on`),
     );
     for (const [place, path] of paths.entries()) writeFileSync(path, before[place] ?? '');
     const isTaken = async (): Promise<boolean> => {
       return (await cluster.put([{ text: 'x' }])).status === 200;
     };
-    t.true(await until('the cluster takes writes', isTaken));
+    t.true(await until('a successful write', isTaken));
   },
 );
 
-test.serial('what a running server ignores or finds odd is said when the file changes', async t => {
+test.serial('a running server warns about inconsistent edits and edits that need a restart', async t => {
   const cluster = await TestCluster.start(t, { count: 1 });
   const path = join(cluster.folder, 'n0.json');
   const document = JSON.parse(readFileSync(path, 'utf8'));
   writeFileSync(path, JSON.stringify({ ...document, timing: 'wan', num_nodes: 3 }));
-  await until('it is said', () => cluster.output('n0').includes('num_nodes is 3'));
+  await until('the num_nodes warning', () => cluster.output('n0').includes('num_nodes is 3'));
   t.regex(cluster.output('n0'), /changed timing, which takes effect after a restart/);
   writeFileSync(path, JSON.stringify({ ...document, clusterName: 'other' }));
-  await until('the name', () =>
+  await until('the clusterName warning', () =>
     /changed clusterName,.* reject its data directory, which belongs to "gossip-raft"/.test(
       cluster.output('n0'),
     ),
@@ -73,7 +73,7 @@ test.serial('what a running server ignores or finds odd is said when the file ch
 });
 
 test.serial(
-  'a server that an edit takes out, and the next one puts back, comes back by itself',
+  'a server removed from the configuration file rejoins when it is added back',
   async t => {
     const [port = 0] = await freePorts(1);
     const cluster = await LocalCluster.start(t, '--port', String(port));
@@ -95,7 +95,7 @@ test.serial(
     t.true((await set('meanwhile')).ok);
     writeFileSync(path, JSON.stringify(document));
     await cluster.says(/n2 is now a voter/);
-    const value = await until('n2 has what happened', async () => {
+    const value = await until('n2 to catch up', async () => {
       const answer = await fetch(`${url}/v1/kv/key?consistency=local&server=n2`);
       const text = await answer.text();
       return answer.ok && text === 'meanwhile' ? text : undefined;

@@ -4,7 +4,7 @@ import { Raft } from '../../src/transport/grpc/proto-definitions.ts';
 import { TestCluster } from '../fixtures/test-cluster.ts';
 import { until } from '../fixtures/until.ts';
 
-/* The exercise's own RPC, and gRPC reflection: what a student's client meets at every server. */
+/* Tests the ServeClient compatibility RPC and gRPC reflection, which every server offers. */
 
 type Reply = { readonly Data: string; readonly LeaderID: string; readonly Success: boolean };
 
@@ -18,7 +18,7 @@ const clientAt = (t: ExecutionContext, cluster: TestCluster, id: string): Client
   return client;
 };
 
-/** Students name package and service as they like; the messages are the same. */
+/** Returns a ServeClient caller. Clients use various service names with the same messages. */
 function askerAt(t: ExecutionContext, cluster: TestCluster, id: string, service = 'raft.Raft') {
   const client = clientAt(t, cluster, id);
   const { requestSerialize, responseDeserialize } = Raft.service.ServeClient;
@@ -38,7 +38,7 @@ function askerAt(t: ExecutionContext, cluster: TestCluster, id: string, service 
     });
 }
 
-/** The services that the server names when it is asked what it has. */
+/** Lists the server's services through gRPC reflection. */
 function servicesOf(client: Client): Promise<string> {
   const raw = (bytes: Buffer): Buffer => bytes;
   const path = '/grpc.reflection.v1.ServerReflection/ServerReflectionInfo';
@@ -54,15 +54,15 @@ function servicesOf(client: Client): Promise<string> {
   });
 }
 
-test('SET and GET at the leader, others name it, and without one nobody is named', async t => {
+test('ServeClient handles SET and GET on the leader, and other servers return the leader ID if known', async t => {
   const cluster = await TestCluster.start(t, {
     timing: 'default',
     limits: { bodyMaxBytes: 100_000 },
   });
   const askers = new Map(cluster.ids.map(id => [id, askerAt(t, cluster, id)]));
-  /** As a student's client does: whoever names another one as the leader is not the one to ask. */
+  /** Tries each server until one identifies itself as the leader. */
   const ask = (line: string): Promise<Reply> =>
-    until(`an answer to ${line.slice(0, 40)}`, async () => {
+    until(`a reply to ${line.slice(0, 40)}`, async () => {
       for (const [id, askHere] of askers) {
         const reply = await askHere(line);
         if (reply.LeaderID === id) return reply;
@@ -91,7 +91,7 @@ test('SET and GET at the leader, others name it, and without one nobody is named
   t.like(await done(`SET large ${'x'.repeat(100_000)}`), { Data: '' });
 
   for (const service of ['raft.Raft', 'Raft', 'raft.RaftService', 'RaftService']) {
-    const told = await until(`a server at ${service} names another one`, async () => {
+    const told = await until(`a follower to return the leader ID through ${service}`, async () => {
       for (const id of cluster.ids) {
         const reply = await askerAt(t, cluster, id, service)('SET name1 other');
         if (!['', id].includes(reply.LeaderID)) return { ...reply };
@@ -109,6 +109,6 @@ test('SET and GET at the leader, others name it, and without one nobody is named
   const [, ...others] = cluster.ids;
   await cluster.kill(...others);
   const alone = askerAt(t, cluster, first);
-  await until('nobody is named', async () => (await alone('GET name1')).LeaderID === '');
+  await until('an empty leader ID', async () => (await alone('GET name1')).LeaderID === '');
   t.deepEqual({ ...(await alone('SET name1 x')) }, { Data: '', LeaderID: '', Success: false });
 });

@@ -8,7 +8,7 @@ const more = (writers: Writers, count: number): Promise<unknown> => {
   return until(`${count} more acknowledged entries`, () => writers.ackedCount >= enough);
 };
 
-test.serial('kill -9 of the leader under load, five times: nothing is lost or doubled', async t => {
+test.serial('no write is lost or duplicated when the leader is killed five times under load', async t => {
   const cluster = await TestCluster.start(t);
   const writers = new Writers(cluster);
   for (let time = 0; time < 5; time += 1) {
@@ -23,7 +23,7 @@ test.serial('kill -9 of the leader under load, five times: nothing is lost or do
   await writers.check(t);
 });
 
-test.serial('kill -9 of all servers at once, and start again', async t => {
+test.serial('acknowledged writes survive kill -9 of all servers', async t => {
   const cluster = await TestCluster.start(t);
   const writers = new Writers(cluster);
   for (let time = 0; time < 2; time += 1) {
@@ -37,7 +37,7 @@ test.serial('kill -9 of all servers at once, and start again', async t => {
   await writers.check(t);
 });
 
-test.serial('SIGSTOP of a follower, then of the leader', async t => {
+test.serial('writes continue while a follower, and then the leader, is suspended', async t => {
   const cluster = await TestCluster.start(t);
   const writers = new Writers(cluster);
   await more(writers, 40);
@@ -54,7 +54,7 @@ test.serial('SIGSTOP of a follower, then of the leader', async t => {
 });
 
 test.serial(
-  'one server of three down: it serves, YELLOW; two down: 503, RED; and back',
+  'three servers are YELLOW with one down, RED with two down, and GREEN after restart',
   async t => {
     const cluster = await TestCluster.start(t);
     t.is((await cluster.put([{ number: 1 }])).status, 200);
@@ -86,7 +86,7 @@ test.serial(
   },
 );
 
-test.serial('a wiped data directory never votes its emptiness into power', async t => {
+test.serial('a server with a wiped data directory does not count towards an election', async t => {
   const cluster = await TestCluster.start(t);
   t.is((await cluster.put([{ precious: true }])).status, 200);
   const leader = await cluster.leader();
@@ -95,7 +95,7 @@ test.serial('a wiped data directory never votes its emptiness into power', async
   cluster.wipe(wiped);
   cluster.startServer(wiped);
   cluster.startServer(other);
-  await until('it knows that it is a stranger', () =>
+  await until('the server to detect its changed data directory', () =>
     cluster.output(wiped).includes('another data directory'),
   );
   t.is((await cluster.put([{ x: 1 }], { 'x-deadline-ms': '1500' })).status, 503);
@@ -105,14 +105,14 @@ test.serial('a wiped data directory never votes its emptiness into power', async
     (await cluster.entries()).map(({ data }) => data),
     [{ precious: true }],
   );
-  await until('it is named as the one that takes no part', async () => {
+  await until('health to report the wiped server', async () => {
     const { health, reason } = await cluster.view();
     return health === 'YELLOW' && reason === `${wiped} is not participating (unexpected data directory)`;
   });
   t.pass();
 });
 
-test.serial('an Idempotency-Key holds through another client server and a failover', async t => {
+test.serial('an Idempotency-Key deduplicates across a gateway restart and a failover', async t => {
   const cluster = await TestCluster.start(t);
   const headers = { 'idempotency-key': 'order-17' };
   const first = await cluster.put([{ order: 17 }], headers);
@@ -134,7 +134,7 @@ test.serial('an Idempotency-Key holds through another client server and a failov
 });
 
 test.serial(
-  'a batch that may yet commit is 504 with its uuid, and its fate can be asked for',
+  'a batch with an unknown outcome returns 504 with an ID for checking its status',
   async t => {
     const cluster = await TestCluster.start(t, { timing: 'default' });
     t.is((await cluster.put([{ fate: 'known' }])).status, 200);
@@ -153,13 +153,13 @@ test.serial(
   },
 );
 
-test.serial('more than may wait is turned away with 429', async t => {
+test.serial('writes beyond uncommittedMaxBytes are rejected with 429', async t => {
   const limits = { uncommittedMaxBytes: 1000 };
   const cluster = await TestCluster.start(t, { count: 1, limits });
   cluster.signal('n0', 'SIGSTOP');
   const text = 'x'.repeat(600);
   const first = cluster.put([{ text }], { 'x-deadline-ms': '2000' });
-  const second = await until('a refusal', async () => {
+  const second = await until('a 429 response', async () => {
     const answer = await cluster.put([{ text }], { 'x-deadline-ms': '100' });
     return answer.status === 429 ? answer : undefined;
   });
@@ -169,7 +169,7 @@ test.serial('more than may wait is turned away with 429', async t => {
   t.is((await first).status, 200);
 });
 
-test('a put is answered although the leader is killed soon after the start', async t => {
+test('puts succeed when the leader is killed shortly after startup', async t => {
   const cluster = await TestCluster.start(t);
   for (let time = 0; time < 3; time += 1) {
     const leader = await cluster.leader();

@@ -6,13 +6,13 @@ import { TestCluster } from '../fixtures/test-cluster.ts';
 import { until } from '../fixtures/until.ts';
 
 const isGreen = (cluster: TestCluster) =>
-  until('all is well', async () => {
+  until('GREEN health', async () => {
     const view = await cluster.view().catch(() => undefined);
     return view?.health === 'GREEN' ? view : undefined;
   });
 
 const puts = (cluster: TestCluster) =>
-  until('a put', async () => (await cluster.put([{ still: 'here' }])).status === 200);
+  until('a successful put', async () => (await cluster.put([{ still: 'here' }])).status === 200);
 
 async function stop(cluster: TestCluster, id: string): Promise<void> {
   const exited = once(cluster.process(id), 'exit');
@@ -21,7 +21,7 @@ async function stop(cluster: TestCluster, id: string): Promise<void> {
 }
 
 test.serial(
-  'two clusters with the same names and one mixed-up port leave each other alone',
+  'two clusters with the same names stay separate when a peer port is misconfigured',
   async t => {
     t.timeout(120_000);
     const ours = await TestCluster.start(t);
@@ -33,10 +33,10 @@ test.serial(
     await stop(ours, 'n0');
     writeFileSync(file, JSON.stringify(wrong));
     ours.startServer('n0');
-    await until('n0 says whom it has met', () =>
+    await until('n0 to log the cluster ID mismatch', () =>
       /the address of n1, .* now belongs to the cluster [0-9a-f-]{36}/.test(ours.output('n0')),
     );
-    await until('and so does the other n1', () =>
+    await until('n1 of the other cluster to log the mismatch', () =>
       /dropped a message from n0 of the cluster [0-9a-f-]{36}/.test(theirs.output('n1')),
     );
     await puts(ours);
@@ -50,7 +50,7 @@ test.serial(
   },
 );
 
-test.serial('a member of a wiped cluster that is switched on again harms nobody', async t => {
+test.serial('a server with data from a previous cluster does not disrupt the new cluster', async t => {
   t.timeout(120_000);
   const cluster = await TestCluster.start(t);
   await puts(cluster);
@@ -69,7 +69,7 @@ test.serial('a member of a wiped cluster that is switched on again harms nobody'
   rmSync(place ?? '', { recursive: true });
   cpSync(old ?? '', place ?? '', { recursive: true });
   cluster.startServer('n2');
-  await until('it says what is wrong', () =>
+  await until('n2 to log the cluster ID mismatch', () =>
     /now belongs to the cluster [0-9a-f-]{36}/.test(cluster.output('n2')),
   );
   await puts(cluster);

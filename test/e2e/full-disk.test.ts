@@ -20,7 +20,7 @@ function smallDisk(t: ExecutionContext): string {
   return path;
 }
 
-/** Takes all that is left. */
+/** Creates a file that uses all free space on the disk, and returns its path. */
 function fillUp(disk: string, name: string): string {
   const { bavail, bsize } = statfsSync(disk);
   const path = join(disk, name);
@@ -30,7 +30,7 @@ function fillUp(disk: string, name: string): string {
 
 type Rig = {
   readonly cluster: TestCluster;
-  /** Of each server its own: what one gives back is no room for another one. */
+  /** Each server has its own disk, so space freed by one is not available to another. */
   readonly diskOf: (id: string) => string;
   readonly isRefused: () => Promise<boolean>;
   readonly isTaken: () => Promise<boolean>;
@@ -58,7 +58,7 @@ async function rigOn(t: ExecutionContext): Promise<Rig> {
   };
 }
 
-test('full disks refuse writes and nothing else, also after a restart, and recover by themselves', async t => {
+test('full disks reject writes but serve reads, also after a restart, and recover when space is freed', async t => {
   const { cluster, diskOf, isRefused, isTaken } = await rigOn(t);
   const isRead = async (): Promise<void> => {
     const { status, body } = await cluster.get<{ entries: readonly unknown[] }>(
@@ -70,12 +70,12 @@ test('full disks refuse writes and nothing else, also after a restart, and recov
   const fillers = ids.map(id => fillUp(diskOf(id), 'filler'));
   await until('writes are refused', isRefused);
   await isRead();
-  const { health, reason } = await until('all three say so', async () => {
+  const { health, reason } = await until('health to report three full disks', async () => {
     const view = await cluster.view();
     return view.reason.includes('n0, n1, n2 have a full disk') ? view : undefined;
   });
   t.is(health, 'YELLOW', reason);
-  for (const id of ids) t.is(cluster.process(id).exitCode, null, `${id} lives`);
+  for (const id of ids) t.is(cluster.process(id).exitCode, null, `${id} is still running`);
 
   await cluster.kill(...ids);
   fillers.push(...ids.map(id => fillUp(diskOf(id), 'more')));
@@ -85,16 +85,16 @@ test('full disks refuse writes and nothing else, also after a restart, and recov
   await until('writes are still refused', isRefused);
 
   for (const filler of fillers) rmSync(filler);
-  await until('writes are taken', isTaken);
+  await until('writes are accepted', isTaken);
   t.true(ids.some(id => /the disk has free space again/.test(cluster.output(id))));
 });
 
-test('one full disk: a follower waits and catches up, a leader refuses until another one leads', async t => {
+test('a follower with a full disk catches up later, and a leader with one rejects writes until a transfer', async t => {
   const { cluster, diskOf, isRefused, isTaken } = await rigOn(t);
   const leader = await cluster.leader();
   const [follower = '', other = ''] = ids.filter(id => id !== leader);
   const filler = fillUp(diskOf(follower), 'filler');
-  await until('it is said', async () =>
+  await until('health to report the full disk', async () =>
     (await cluster.view()).reason.includes(`${follower} has a full disk`),
   );
   t.true(await isTaken(), 'the others are a majority');
@@ -104,14 +104,14 @@ test('one full disk: a follower waits and catches up, a leader refuses until ano
   t.true(own.length >= 2);
 
   const second = fillUp(diskOf(leader), 'filler');
-  await until('the leader refuses', isRefused);
+  await until('the leader to reject writes', isRefused);
   await cluster.send('POST', '/v1/leader/transfer', JSON.stringify({ to: other }));
-  await until('another one takes them', isTaken);
+  await until('the new leader to accept writes', isTaken);
   rmSync(second);
   await cluster.reaches('GREEN');
 });
 
-test('a vote that finds no room, and no reserve, is one sentence and a stop', async t => {
+test('a server that has no disk space to persist its vote exits with a one-line error', async t => {
   const { cluster, diskOf, isRefused } = await rigOn(t);
   for (const id of ids) fillUp(diskOf(id), 'filler');
   await until('writes are refused', isRefused);

@@ -2,11 +2,11 @@ import test from 'ava';
 import { type ClusterBody, TestCluster } from '../fixtures/test-cluster.ts';
 import { until } from '../fixtures/until.ts';
 
-/* Health counts what is wanted: with real servers, cut off, replaced, and not there. */
+/* Tests the health report with servers that are partitioned, replaced or down. */
 
 type Readiness = Pick<ClusterBody, 'health' | 'reason' | 'survives'>;
 
-test.serial('a server that only answers us is no server that takes part', async t => {
+test.serial('health is YELLOW when a server is reachable by the gateway but not by its peers', async t => {
   const cluster = await TestCluster.start(t, { hasProxies: true });
   t.like(await cluster.reaches('GREEN'), { reason: 'all 3 servers are healthy', survives: 1 });
   const leader = await cluster.leader();
@@ -24,7 +24,7 @@ test.serial('a server that only answers us is no server that takes part', async 
   await cluster.reaches('GREEN');
 });
 
-test.serial('two of three after a replacement are not all; a live directory is kept', async t => {
+test.serial('replace rejects a live member, and health is YELLOW until the replacement starts', async t => {
   const cluster = await TestCluster.start(t);
   await cluster.reaches('GREEN');
   const leader = await cluster.leader();
@@ -44,12 +44,12 @@ test.serial('two of three after a replacement are not all; a live directory is k
   t.is((await cluster.view()).health, 'GREEN', 'nothing has changed');
 
   await cluster.kill(lost);
-  await until(`${leader} does not hear it any more`, async () => {
+  await until(`${leader} to lose contact with the killed server`, async () => {
     const { members } = await cluster.view();
     return members.some(member => member.id === lost && !member.following && !member.reachable);
   });
   t.is((await replace()).status, 202);
-  const view = await until('it is awaited', async () => {
+  const view = await until('health to report the missing replacement', async () => {
     const now = await cluster.view();
     return now.reason.includes(`${lost} has not started yet at`) ? now : undefined;
   });
@@ -59,7 +59,7 @@ test.serial('two of three after a replacement are not all; a live directory is k
   await cluster.reaches('GREEN');
 });
 
-test.serial('who does not exist is neither removed, nor replaced, nor made the leader', async t => {
+test.serial('remove, replace and leadership transfer return 404 for an unknown server', async t => {
   const cluster = await TestCluster.start(t);
   const asked: readonly (readonly [string, string, string?])[] = [
     ['DELETE', '/v1/members/n9'],
@@ -83,12 +83,12 @@ test.serial('who does not exist is neither removed, nor replaced, nor made the l
   });
 });
 
-test.serial('who cannot serve is not ready, and says why', async t => {
+test.serial('/readyz returns 503 with the reason when there is no majority', async t => {
   const cluster = await TestCluster.start(t);
   const leader = await cluster.leader();
   const [one = '', other = ''] = cluster.ids.filter(id => id !== leader);
   await cluster.kill(one, other);
-  const { body, headers } = await until('it is not ready', async () => {
+  const { body, headers } = await until('a 503 from /readyz', async () => {
     const answer = await cluster.get<{ code: string; detail: string }>('/readyz');
     return answer.status === 503 ? answer : undefined;
   });

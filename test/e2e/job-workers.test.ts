@@ -5,15 +5,15 @@ import { until } from '../fixtures/until.ts';
 
 /* `npm run soak:jobs` does the same with 25,000 jobs and 30 workers. */
 
-test.serial('no job is lost or done twice, whoever dies or stands still', async t => {
+test.serial('no job is lost or completed twice when workers and servers crash or stall', async t => {
   t.timeout(180_000);
   const cluster = await TestCluster.start(t);
   const report = await runJobTrial(t, cluster, { jobs: 1200, workers: 6, kills: 2 });
-  t.log(`${report.executions} executions, ${report.repeated} of them beyond the first`);
+  t.log(`${report.executions} executions, of which ${report.repeated} were repeats`);
   t.deepEqual(report.problems, []);
 });
 
-test.serial('jobs in every state survive the death of all servers', async t => {
+test.serial('jobs in every state survive kill -9 of all servers', async t => {
   const cluster = await TestCluster.start(t);
   const ask = async (method: string, path: string, body?: object) => {
     const answer = await cluster.send(method, path, body && JSON.stringify(body));
@@ -45,7 +45,7 @@ test.serial('jobs in every state survive the death of all servers', async t => {
     return jobs.map(({ id, state }: Record<string, string>) => `${id} ${state}`);
   };
   const all = (await states()).map(text => text.split(' ')[0] ?? '').map(id => `${id} ${id}`);
-  await until('each is in its state', async () => String(await states()) === String(all));
+  await until('every job to reach its expected state', async () => String(await states()) === String(all));
   await cluster.kill(...cluster.ids);
   for (const id of cluster.ids) cluster.startServer(id);
   await cluster.reaches('GREEN');

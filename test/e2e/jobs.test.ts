@@ -4,7 +4,7 @@ import { Owner } from '../fixtures/owner.ts';
 import { TestCluster } from '../fixtures/test-cluster.ts';
 import { until } from '../fixtures/until.ts';
 
-/* Jobs over HTTP, before real servers: workers wait, hang up and go on through a dead leader. */
+/* Tests the jobs HTTP API against real servers: long polling, disconnects and leader failure. */
 
 type Job = {
   readonly id: string;
@@ -16,7 +16,7 @@ type Job = {
 };
 type Told = { readonly status: number; readonly body: Record<string, unknown> };
 
-/** What people and workers ask; a lease lasts longer than the whole test. */
+/** A minimal client for the jobs HTTP API. Its jobs have leases that outlast the test. */
 class Door {
   readonly #url: string;
 
@@ -40,7 +40,7 @@ class Door {
     return String(body['id']);
   }
 
-  /** Waits for one job. */
+  /** Long-polls for one job. */
   async claim(queue: string, signal?: AbortSignal): Promise<Job | undefined> {
     const wanted = { worker: 'w', queues: [queue], waitMs: 30_000 };
     const { body } = await this.ask('POST', '/v1/jobs/claim', wanted, signal);
@@ -55,7 +55,7 @@ class Door {
     return (await this.ask('GET', `/v1/jobs/${id}${query}`)).body as Job;
   }
 
-  /** So many requests wait for jobs at the client server. */
+  /** Waits until `count` claim requests are waiting at the gateway. */
   waiting(count: number): Promise<boolean> {
     return until(`${count} waiting workers`, async () => {
       const { body } = await this.ask('GET', '/v1/workers');
@@ -71,14 +71,14 @@ let door: Door;
 test.before(async () => {
   cluster = await TestCluster.start(owner);
   door = new Door(cluster);
-  // Servers that have just met do not know yet that all of them know jobs.
-  await until('a first job', () => door.add({ queue: 'first', payload: 1 }).catch(() => undefined));
+  // A new cluster accepts jobs only after it has raised its feature level.
+  await until('the first job to be accepted', () => door.add({ queue: 'first', payload: 1 }).catch(() => undefined));
 });
 test.after.always(async () => {
   await owner.end();
 });
 
-test.serial('a job that arrives wakes a worker that waits, and is done once', async t => {
+test.serial('a new job wakes a waiting worker, and its result reaches a waiting client', async t => {
   const claimed = door.claim('wakes');
   await door.waiting(1);
   const { body: figures } = await cluster.send('GET', '/metrics');
@@ -92,7 +92,7 @@ test.serial('a job that arrives wakes a worker that waits, and is done once', as
   t.like(await rest, { state: 'done', result: [1] });
 });
 
-test.serial('whoever works on a job hears that it was cancelled', async t => {
+test.serial('a heartbeat informs the worker that its job was cancelled', async t => {
   const id = await door.add({ queue: 'cancelled', payload: 1 });
   const job = (await door.claim('cancelled')) as Job;
   t.like(await door.say(job, 'heartbeat'), { status: 200, body: { cancelled: false } });
@@ -102,12 +102,12 @@ test.serial('whoever works on a job hears that it was cancelled', async t => {
   t.is((await door.job(id)).state, 'cancelled');
 });
 
-test.serial('changes are told as events, also to those who come back', async t => {
+test.serial('job state changes are streamed as events and resume from Last-Event-ID', async t => {
   const events = new EventReader(`${cluster.url}/v1/jobs/events?queue=told`);
-  await until('the start', () => events.of('start').length > 0);
+  await until('the start event', () => events.of('start').length > 0);
   await door.add({ queue: 'told', payload: 1 });
   await door.say((await door.claim('told')) as Job, 'complete');
-  await until('the end', () => events.of('done').length > 0);
+  await until('the done event', () => events.of('done').length > 0);
   events.close();
   const told = events.events.filter(({ event }) => event !== 'progress' && event !== 'start');
   t.deepEqual(
@@ -116,13 +116,13 @@ test.serial('changes are told as events, also to those who come back', async t =
   );
   const seen = { 'last-event-id': String(told[0]?.id) };
   const again = new EventReader(`${cluster.url}/v1/jobs/events?queue=told`, seen);
-  await until('the end again', () => again.of('done').length > 0);
+  await until('the done event after resuming', () => again.of('done').length > 0);
   again.close();
   t.deepEqual(again.of('ready'), []);
   t.deepEqual(again.of('claimed'), told.slice(1, 2));
 });
 
-test.serial('workers that do not wait get what there is, however many ask at once', async t => {
+test.serial('concurrent claims with waitMs 0 each receive a different job', async t => {
   const payloads = Array.from({ length: 40 }, (_, place) => ({ queue: 'many', payload: place }));
   await door.ask('POST', '/v1/jobs', payloads);
   const wanted = { worker: 'w', queues: ['many'], waitMs: 0 };
@@ -132,7 +132,7 @@ test.serial('workers that do not wait get what there is, however many ask at onc
   t.deepEqual((await door.ask('POST', '/v1/jobs/claim', wanted)).body['jobs'], []);
 });
 
-test.serial('a worker that hangs up while it is given a job loses nothing', async t => {
+test.serial('a job is not lost when a worker disconnects during its claim', async t => {
   for (let round = 0; round < 20; round += 1) {
     const gone = new AbortController();
     const lost = door.claim('hung-up', gone.signal).catch(() => 'hung up');
@@ -146,7 +146,7 @@ test.serial('a worker that hangs up while it is given a job loses nothing', asyn
   }
 });
 
-test.serial('a leader that is killed loses no job, and no result counts twice', async t => {
+test.serial('killing the leader loses no job and accepts no result twice', async t => {
   await door.ask(
     'POST',
     '/v1/jobs',
@@ -155,12 +155,12 @@ test.serial('a leader that is killed loses no job, and no result counts twice', 
   const held = await Promise.all(Array.from({ length: 5 }, () => door.claim('held')));
   const jobs = 300;
   const accepted = new Map<string, number>();
-  /** Works until there is nothing left; says again what has had no answer. */
+  /** Processes jobs until all are done, retrying completions that fail with a 5xx status. */
   const work = async (): Promise<void> => {
     while (accepted.size < jobs) {
       const job = await door.claim('killed').catch(() => undefined);
       if (job === undefined) continue;
-      const { status } = await until('an answer', async () => {
+      const { status } = await until('a definite response to the completion', async () => {
         const said = await door.say(job, 'complete', { result: job.token });
         return said.status < 500 ? said : undefined;
       });
@@ -180,7 +180,7 @@ test.serial('a leader that is killed loses no job, and no result counts twice', 
     if (place === jobs / 2) await cluster.kill(await cluster.leader());
   }
   await until('all jobs are done', () => accepted.size === jobs);
-  // Who had a job when the leader died still has it.
+  // Claims made before the failover are still valid.
   for (const job of held) t.is((await door.say(job as Job, 'complete')).status, 200);
   t.deepEqual(
     [...accepted].filter(([, count]) => count !== 1),
@@ -195,7 +195,7 @@ test.serial('a leader that is killed loses no job, and no result counts twice', 
       id,
     );
   }
-  // They wait for what never comes.
+  // Add one job per worker to end the remaining long polls.
   for (let left = 0; left < workers.length; left += 1)
     await door.add({ queue: 'killed', payload: 0 });
   await Promise.all(workers);

@@ -26,7 +26,7 @@ const metric = async (cluster: TestCluster, name: string): Promise<number> => {
   return lines.reduce((sum, line) => sum + Number(line.split(' ').at(-1)), 0);
 };
 
-test.serial('three SETs and three GETs: one log everywhere, and no RPC for the GETs', async t => {
+test.serial('all servers write the same logs.txt, and lease reads need no quorum round', async t => {
   const cluster = await TestCluster.start(t, { count: 5, hasTextRecords: true });
   for (const number of [1, 2, 3]) {
     const path = `/v1/kv/name${number}`;
@@ -42,7 +42,7 @@ test.serial('three SETs and three GETs: one log everywhere, and no RPC for the G
   t.is(await metric(cluster, 'gossip_raft_server_reads_total{server="'), 3);
   t.is(await metric(cluster, 'gossip_raft_server_read_rounds_total'), 0);
   const log = await sameLogs(cluster);
-  // Servers that start on a busy machine may elect more than one leader before anybody writes.
+  // On a busy machine there may be several elections before the first write.
   t.regex(
     log,
     /^NO-OP \d\n((NO-OP|SESSION|TICK|(?:& )?KEEP [\d ]+|(?:LEVEL|QUOTA) \d+) \d\n)+SET name1 "value 1" (\d)\nSET name2 "value 2" \3\n/,
@@ -67,10 +67,10 @@ test.serial('three SETs and three GETs: one log everywhere, and no RPC for the G
   cluster.startServer(leader);
   await cluster.reaches('GREEN');
   t.regex(await sameLogs(cluster), /SET name5 y/);
-  t.not(await cluster.leader(), leader, 'it is back as a follower');
+  t.not(await cluster.leader(), leader, 'the old leader rejoins as a follower');
 });
 
-test.serial('without a majority a lease outlives its renewal, then nobody answers', async t => {
+test.serial('a leader without a majority serves reads until its lease expires, then steps down', async t => {
   const cluster = await TestCluster.start(t, { count: 5, timing: 'wan' });
   t.is((await cluster.send('PUT', '/v1/kv/a', 'b')).status, 201);
   const leader = await cluster.leader();
@@ -89,10 +89,10 @@ test.serial('without a majority a lease outlives its renewal, then nobody answer
   t.true([503, 504].includes((await cluster.send('PUT', '/v1/kv/a', 'c', short)).status));
   const after = await cluster.view();
   t.is(after.leader, null);
-  t.is(after.term, before.term, 'two of five ask, and do not count up terms');
+  t.is(after.term, before.term, 'pre-vote keeps a minority from increasing the term');
 });
 
-test.serial('ten clients count to five thousand through two kills of the leader', async t => {
+test.serial('5,000 concurrent increments apply exactly once across two leader kills', async t => {
   const cluster = await TestCluster.start(t);
   let acknowledged = 0;
   const client = async (): Promise<void> => {
@@ -106,10 +106,10 @@ test.serial('ten clients count to five thousand through two kills of the leader'
   };
   const clients = Promise.all(Array.from({ length: 10 }, client));
   for (const enough of [1200, 3000]) {
-    await until(`${enough} are counted`, () => acknowledged >= enough);
+    await until(`${enough} acknowledged increments`, () => acknowledged >= enough);
     const leader = await cluster.leader();
     await cluster.kill(leader);
-    await until('counting goes on', () => acknowledged >= enough + 300);
+    await until('increments to resume', () => acknowledged >= enough + 300);
     cluster.startServer(leader);
   }
   await clients;
@@ -117,7 +117,7 @@ test.serial('ten clients count to five thousand through two kills of the leader'
   t.is((await cluster.send('GET', '/v1/kv/count')).body, '5000');
 });
 
-test.serial('a leader that slept past its lease never answers with an old value', async t => {
+test.serial('a leader suspended beyond its lease never serves a stale read', async t => {
   t.timeout(300_000);
   const cluster = await TestCluster.start(t);
   const connections = new Map(
@@ -127,7 +127,7 @@ test.serial('a leader that slept past its lease never answers with an old value'
   for (let round = 1; round <= 12; round += 1) {
     const sleeper = await cluster.leader();
     cluster.signal(sleeper, 'SIGSTOP');
-    await until('the new leader takes the write', async () => {
+    await until('the new leader to accept the write', async () => {
       const answer = await cluster.send('PUT', '/v1/kv/a', `round ${round}`);
       return answer.status < 300;
     });
@@ -140,7 +140,7 @@ test.serial('a leader that slept past its lease never answers with an old value'
   for (const connection of connections.values()) connection.close();
 });
 
-test.serial('the leadership is handed over under load, and no request fails', async t => {
+test.serial('no request fails during leadership transfers under load', async t => {
   const cluster = await TestCluster.start(t);
   const failures: string[] = [];
   let done = 0;
@@ -155,24 +155,24 @@ test.serial('the leadership is handed over under load, and no request fails', as
   const clients = Promise.all([0, 1, 2, 3].map(client));
   for (let time = 0; time < 5; time += 1) {
     const enough = done + 100;
-    await until('requests are answered', () => done >= enough);
+    await until('more completed requests', () => done >= enough);
     const before = await cluster.leader();
     const to = cluster.ids.find(id => id !== before) ?? '';
     const answer = await cluster.send('POST', '/v1/leader/transfer', JSON.stringify({ to }));
     t.is(answer.status, 200, answer.body);
     t.is(JSON.parse(answer.body).leader, to);
   }
-  // A server that is told to stop hands over first.
+  // On SIGTERM the leader transfers leadership before it exits.
   const leader = await cluster.leader();
   cluster.signal(leader, 'SIGTERM');
   const enough = done + 200;
-  await until('requests are answered', () => done >= enough);
+  await until('more completed requests', () => done >= enough);
   isOver = true;
   await clients;
   t.deepEqual(failures, []);
 });
 
-test.serial('a watch tells every change once, through a kill of the leader', async t => {
+test.serial('a watch delivers every change exactly once across leader kills', async t => {
   const cluster = await TestCluster.start(t);
   const aborted = new AbortController();
   const response = await fetch(`${cluster.url}/v1/watch?prefix=w&from=1`, {
@@ -204,14 +204,14 @@ test.serial('a watch tells every change once, through a kill of the leader', asy
     }
     await cluster.reaches('GREEN');
   }
-  await until('all changes are told', () => seen.length >= expected.length);
+  await until('all watch events', () => seen.length >= expected.length);
   t.deepEqual(seen, expected);
   aborted.abort();
   await reading;
 });
 
 for (const misfortune of ['kill -9', 'SIGSTOP', 'cut links'] as const satisfies Misfortune[]) {
-  test.serial(`what clients see is linearizable: ${misfortune} of the leader`, async t => {
+  test.serial(`client histories are linearizable under a leader fault: ${misfortune}`, async t => {
     const cluster = await TestCluster.start(t, { hasProxies: misfortune === 'cut links' });
     const { verdict, history } = await linearizableRun(cluster, misfortune, 3);
     t.is(verdict.type, 'linearizable', JSON.stringify(verdict));

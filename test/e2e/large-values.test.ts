@@ -5,9 +5,9 @@ import { until } from '../fixtures/until.ts';
 
 const octets = { 'content-type': 'application/octet-stream', 'X-Deadline-Ms': '60000' };
 
-/* A value takes two seconds from server to server: twice the election timeout. */
+/* Replicating one value takes two seconds, which is twice the election timeout. */
 test.serial(
-  'values of 8 MiB in a row, over slow links, cost the leader neither its office nor a put',
+  'consecutive 8 MiB writes over slow links succeed without a leader change',
   async t => {
     const cluster = await TestCluster.start(t, {
       timing: 'default',

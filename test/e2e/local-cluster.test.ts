@@ -13,8 +13,7 @@ const isAlive = (pid: number): boolean => {
 };
 
 test.serial(
-  'kill -9 of a server ends no other one, and it is started again; Ctrl-C ends all of them, ' +
-    'hands nothing over and warns of nothing',
+  'dev restarts a killed server, and Ctrl-C stops all servers without transfers or warnings',
   async t => {
     const [port = 0] = await freePorts(1);
     const cluster = await LocalCluster.start(t, '--port', String(port), '--workloads');
@@ -34,7 +33,7 @@ test.serial(
     });
     t.true(put.ok);
 
-    await until('all servers run services', async () => {
+    await until('the process driver to be usable on all servers', async () => {
       const nodes = await (await fetch(`http://127.0.0.1:${port}/v1/nodes`)).text();
       return nodes.match(/"process":\{"usable":true/g)?.length === 3;
     });
@@ -49,17 +48,17 @@ test.serial(
   },
 );
 
-test.serial('when the parent is killed, no server stays behind', async t => {
+test.serial('all servers exit when the dev process is killed', async t => {
   const [port = 0] = await freePorts(1);
   const cluster = await LocalCluster.start(t, '--port', String(port));
   await cluster.says(/ready in/);
   const pids = ['n0', 'n1', 'n2'].map(name => cluster.pidOf(name));
   cluster.process.kill('SIGKILL');
-  await until('all have ended', () => !pids.some(isAlive));
+  await until('all servers to exit', () => !pids.some(isAlive));
   t.notRegex(cluster.output, /transferring/);
 });
 
-test.serial('a server that ends again and again is left alone in the end, and said so', async t => {
+test.serial('dev stops restarting a server that crashes five times in a minute', async t => {
   const [port = 0] = await freePorts(1);
   const cluster = await LocalCluster.start(t, '--port', String(port));
   await cluster.says(/ready in/);
@@ -74,7 +73,7 @@ test.serial('a server that ends again and again is left alone in the end, and sa
   t.regex(line, /2 of 3 servers running; it failed 5 times within a minute/);
 });
 
-test.serial('an HTTP port in use: the next free one, unless it was given', async t => {
+test.serial('dev picks the next free HTTP port unless --port was given', async t => {
   const blocker = createServer().on('error', () => undefined);
   await new Promise<void>(resolve => {
     blocker.once('error', () => resolve());
@@ -87,5 +86,5 @@ test.serial('an HTTP port in use: the next free one, unless it was given', async
 
   const strict = await LocalCluster.start(t, '--port', '8000');
   await strict.says(/cannot listen on 127\.0\.0\.1:8000: the port is in use/);
-  t.is(await until('it ends', () => strict.process.exitCode ?? undefined), 1);
+  t.is(await until('the process to exit', () => strict.process.exitCode ?? undefined), 1);
 });
