@@ -13,7 +13,7 @@ const more = (writers: Writers, count: number): Promise<unknown> => {
   return until(`${count} more acknowledged entries`, () => writers.ackedCount >= enough);
 };
 
-/** The command line, with the file of the client server. */
+/** Runs a CLI command with the gateway's configuration file. */
 const cli = (cluster: TestCluster, ...words: readonly string[]): Promise<{ stdout: string }> =>
   run(process.execPath, [
     'dist/main.js',
@@ -23,9 +23,9 @@ const cli = (cluster: TestCluster, ...words: readonly string[]): Promise<{ stdou
   ]);
 
 const says = (cluster: TestCluster, id: string, text: string): Promise<unknown> =>
-  until(`${id} says "${text}"`, () => cluster.output(id).includes(text));
+  until(`${id} to log "${text}"`, () => cluster.output(id).includes(text));
 
-test.serial('edited files under load: 3 servers, 5, 7, 3 others; to 1 and back to 3', async t => {
+test.serial('configuration edits resize a cluster under load from 3 to 5, 7, 3, 1 and 3 servers', async t => {
   const cluster = await TestCluster.start(t);
   const writers = new Writers(cluster);
   await more(writers, 40);
@@ -47,7 +47,7 @@ test.serial('edited files under load: 3 servers, 5, 7, 3 others; to 1 and back t
   await writers.check(t);
 });
 
-test.serial('every server replaced by another one, in one step each, under load', async t => {
+test.serial('member replace --with replaces every server under load', async t => {
   const cluster = await TestCluster.start(t);
   const writers = new Writers(cluster);
   for (const [old, young] of [
@@ -73,7 +73,7 @@ test.serial('every server replaced by another one, in one step each, under load'
   await writers.check(t);
 });
 
-test.serial('every address changed under load', async t => {
+test.serial('all server addresses can be changed under load', async t => {
   const cluster = await TestCluster.start(t);
   const writers = new Writers(cluster);
   await more(writers, 40);
@@ -86,7 +86,7 @@ test.serial('every address changed under load', async t => {
     await says(cluster, id, `listens on localhost:${port} now`);
   }
   await more(writers, 40);
-  // With the old file at the client server, and after a restart of all: it stays so.
+  // The new addresses survive a restart of all servers.
   await cluster.kill(...cluster.ids);
   cluster.writeFiles('client');
   for (const id of cluster.ids) cluster.startServer(id);
@@ -99,7 +99,7 @@ test.serial('every address changed under load', async t => {
   await writers.check(t);
 });
 
-test.serial('four new servers with a file of seven form no cluster beside three', async t => {
+test.serial('four new servers configured for seven wait to be added instead of forming a second cluster', async t => {
   const cluster = await TestCluster.start(t);
   const writers = new Writers(cluster);
   const fresh = ['n3', 'n4', 'n5', 'n6'];
@@ -125,7 +125,7 @@ test.serial('four new servers with a file of seven form no cluster beside three'
   await writers.check(t);
 });
 
-test.serial('changes that would lose the majority, and other nonsense, are refused', async t => {
+test.serial('invalid membership changes and changes that would lose the majority are rejected', async t => {
   const cluster = await TestCluster.start(t);
   const send = async (method: string, path: string, body?: object) => {
     const answer = await cluster.send(method, path, body && JSON.stringify(body));
@@ -148,7 +148,7 @@ test.serial('changes that would lose the majority, and other nonsense, are refus
   t.regex(taken.detail, new RegExp(`the address belongs to ${other}`));
 
   await cluster.kill(third);
-  await until('the leader has not heard of it for an election timeout', async () => {
+  await until('an election timeout without contact from the killed server', async () => {
     const { body } = await cluster.get<{ facts: { owner: string; age_ms: number }[] }>(
       `/v1/gossip?server=${leader}`,
     );
@@ -163,12 +163,12 @@ test.serial('changes that would lose the majority, and other nonsense, are refus
   await cluster.plan(all.filter(id => id !== third));
   await cluster.isSettled();
   t.is((await cluster.put([{ number: 1 }])).status, 200);
-  t.is((await send('DELETE', `/v1/members/${third}`)).status, 404, 'it is gone already');
-  // It comes back, does not know it yet, and is told.
+  t.is((await send('DELETE', `/v1/members/${third}`)).status, 404, 'the member is already removed');
+  // The server was down during its removal. It learns of it after starting, and exits.
   cluster.startServer(third);
   t.is(await cluster.exitOf(third), 0);
   t.regex(cluster.output(third), /data is still in .*: to rejoin, start the server and add it/);
-  // From now on it knows, and waits to be wanted again.
+  // On later starts it knows that it was removed, and waits to be added again.
   cluster.startServer(third);
   await says(cluster, third, 'this server was removed from the cluster before this start');
   t.is(cluster.process(third).exitCode, null);
@@ -181,7 +181,7 @@ test.serial('changes that would lose the majority, and other nonsense, are refus
 });
 
 test.serial(
-  'a lost disk comes back only by a replacement; old and broken files change nothing',
+  'a wiped server rejoins only by replacement, and stale or invalid files do not change membership',
   async t => {
     const cluster = await TestCluster.start(t);
     const writers = new Writers(cluster);
@@ -191,7 +191,7 @@ test.serial(
     cluster.wipe(follower);
     cluster.startServer(follower);
     await says(cluster, follower, 'it is registered with another data directory');
-    await until('the view says so, too', async () => {
+    await until('health to report the wiped server', async () => {
       const { members, health } = await cluster.view();
       const isFresh = members.find(({ id }) => id === follower)?.role === 'fresh';
       return isFresh && health === 'YELLOW';
@@ -199,7 +199,7 @@ test.serial(
     t.regex((await cli(cluster, 'member', 'replace', follower)).stdout, /done/);
     await cluster.isSettled();
 
-    // A file that lists fewer servers, at a server that is restarted: nothing happens.
+    // Restarting a server with a file that lists fewer members must not change the membership.
     const [kept = '', ...others] = cluster.ids;
     const all = cluster.ids;
     await cluster.kill(kept);

@@ -4,7 +4,7 @@ import test from 'ava';
 import { TestCluster } from '../fixtures/test-cluster.ts';
 import { until } from '../fixtures/until.ts';
 
-test('a directory that is put back from an older copy stops its server at every start, until it is replaced', async t => {
+test('a server with a rolled-back data directory stops at every start until it is replaced', async t => {
   t.timeout(90_000);
   const cluster = await TestCluster.start(t);
   const directory = join(cluster.folder, 'data', 'n1');
@@ -21,7 +21,7 @@ test('a directory that is put back from an older copy stops its server at every 
     if (boot === 2) await cluster.kill('n1');
     cluster.wipe('n1');
     cpSync(copyOf(boot), directory, { recursive: true });
-    // Each start counts a boot: so the copy would have caught up with the others' knowledge of it.
+    // Each start increments the boot count, so repeated starts must not hide the rollback.
     for (let start = 1; start <= 3; start += 1) {
       cluster.startServer('n1');
       t.not(await cluster.exitOf('n1'), 0, `copy of boot ${boot}, start ${start}`);
@@ -32,14 +32,14 @@ test('a directory that is put back from an older copy stops its server at every 
   cluster.wipe('n1');
   cluster.startServer('n1');
   await cluster.reaches('GREEN');
-  const after = await until('n1 has everything again', async () => {
+  const after = await until('n1 to catch up', async () => {
     const found = await cluster.entries('n1').catch(() => undefined);
     return found?.length === before.length ? found : undefined;
   });
   t.deepEqual(after, before);
 });
 
-test('an older copy that is started together with one who was away loses nothing of what was acknowledged', async t => {
+test('a rolled-back server and a lagging server cannot form a majority that loses writes', async t => {
   t.timeout(90_000);
   const cluster = await TestCluster.start(t);
   const stopAll = async (ids: readonly string[]): Promise<void> => {
@@ -53,7 +53,7 @@ test('an older copy that is started together with one who was away loses nothing
   cpSync(directory, copy, { recursive: true });
   for (const id of cluster.ids) cluster.startServer(id);
   await cluster.reaches('GREEN');
-  // Of what comes now n0 has nothing; that n1 was started again it has heard.
+  // n0 misses the following writes, but has seen n1's new boot count.
   await stopAll(['n0']);
   await cluster.leader();
   const numbers = Array.from({ length: 50 }, (_, number) => ({ number }));

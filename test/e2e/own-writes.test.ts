@@ -4,13 +4,13 @@ import { TestCluster } from '../fixtures/test-cluster.ts';
 import { until } from '../fixtures/until.ts';
 
 /*
- * Who has written something reads it at whatever server, without asking the leader: the server
- * answers when it has come as far.
+ * Read-your-writes without the leader: a local read with `minIndex` waits until the server has
+ * applied that index.
  */
 
 const soonMs = 500;
 
-test('a server that is behind answers a read with minIndex when it has the write, not before', async t => {
+test('a lagging server answers a minIndex read only after it has applied the write', async t => {
   const cluster = await TestCluster.start(t, { hasProxies: true });
   const ids = ['n0', 'n1', 'n2'];
   await cluster.send('PUT', '/v1/kv/own', 'before');
@@ -21,26 +21,26 @@ test('a server that is behind answers a read with minIndex when it has the write
       'x-deadline-ms': String(deadlineMs),
     });
   await until(
-    'the follower has it',
+    'the follower to apply the first write',
     async () => (await read(`server=${behind}`)).body === 'before',
   );
 
   for (const id of [leader, other]) cluster.cut(behind, id);
   const written = await cluster.send('PUT', '/v1/kv/own', 'after');
   const index = written.headers.get('x-raft-index');
-  t.is((await read(`server=${behind}`)).body, 'before', 'it is behind');
+  t.is((await read(`server=${behind}`)).body, 'before', 'the partitioned follower is stale');
   let isAnswered = false;
   const waiting = read(`server=${behind}&minIndex=${index}`).finally(() => {
     isAnswered = true;
   });
-  // Any other server that has it answers meanwhile, and so does one that is named.
+  // Up-to-date servers respond meanwhile, whether or not the request names one.
   t.is((await read(`minIndex=${index}`)).body, 'after');
   t.is((await read(`server=${other}&minIndex=${index}`)).body, 'after');
   const late = await read(`server=${behind}&minIndex=${index}`, soonMs);
   t.is(late.status, 503);
   t.regex(late.body, /this server has applied entries up to \d+, but the read requires \d+/);
   await wait(soonMs);
-  t.false(isAnswered, 'it does not answer without the write');
+  t.false(isAnswered, 'the read waits for the write');
 
   for (const id of [leader, other]) cluster.mend(behind, id);
   const answer = await waiting;

@@ -20,7 +20,7 @@ const { nodes } = loadConfiguration('cluster-configuration.json');
 client.close();
 console.log(value, problem instanceof UnfitKey, Object.keys(nodes).join(), version);
 `;
-/** The same, with types, and one mistake that the compiler must find. */
+/** The program in TypeScript, with one deliberate type error that the compiler must report. */
 const typedProgram = `${program
   .replace(/^.*\.catch\(.*$/m, 'const problem: unknown = undefined;')
   .replace('console.log(value,', 'const text: string | undefined = value;\nconsole.log(text,')}
@@ -36,7 +36,7 @@ const compilerOptions = {
   noEmit: true,
 };
 
-/** Ctrl-C in a terminal reaches all processes of the group. */
+/** Sends SIGINT to the whole process group, as Ctrl-C in a terminal does. */
 async function interrupt(child: ChildProcess): Promise<void> {
   const hasEnded = child.exitCode !== null || child.signalCode !== null;
   if (hasEnded || child.pid === undefined) return;
@@ -46,7 +46,7 @@ async function interrupt(child: ChildProcess): Promise<void> {
 }
 
 test.serial(
-  'the package is installed into an empty project: a cluster, a program, its types',
+  'the packed package provides a working CLI, SDK and types in an empty project',
   async t => {
     const installed = new InstalledPackage(t);
     const { folder } = installed;
@@ -55,7 +55,7 @@ test.serial(
     t.deepEqual(
       installed.files.filter(path => !needed.test(path)),
       [],
-      'nothing but what is needed',
+      'the package contains no unexpected files',
     );
 
     const [port = 0] = await freePorts(1);
@@ -69,13 +69,13 @@ test.serial(
       output += text.toString();
     });
     t.teardown(() => interrupt(dev));
-    await until('a cluster', () => output.includes('ready in'));
+    await until('the cluster to be ready', () => output.includes('ready in'));
     for (const name of [
       'cluster-configuration.json',
       'data/n0/metadata.json',
       'data/logs/n0.log',
     ]) {
-      t.true(existsSync(join(folder, name)), `${name} lies where the program was started`);
+      t.true(existsSync(join(folder, name)), `${name} is in the working directory`);
     }
     t.is(installed.run('npx', '--no-install', 'gossip-raft', 'kv', 'SET', 'a', 'b'), 'OK\n');
 
@@ -91,7 +91,7 @@ test.serial(
     );
 
     await interrupt(dev);
-    await until('the end', () => output.includes('client  stopped'));
-    t.false(existsSync(join(folder, 'node_modules/gossip-raft/data')), 'nothing in the package');
+    await until('the gateway to stop', () => output.includes('client  stopped'));
+    t.false(existsSync(join(folder, 'node_modules/gossip-raft/data')), 'no data is written to node_modules');
   },
 );

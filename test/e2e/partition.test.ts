@@ -3,7 +3,7 @@ import { TestCluster } from '../fixtures/test-cluster.ts';
 import { until } from '../fixtures/until.ts';
 import { Writers } from '../fixtures/writers.ts';
 
-test.serial('the link between leader and a follower is cut: no election, writes go on', async t => {
+test.serial('a partition between the leader and one follower causes no election and writes continue', async t => {
   const cluster = await TestCluster.start(t, { timing: 'default', hasProxies: true });
   const leader = await cluster.leader();
   const [cutOff = '', between = ''] = cluster.ids.filter(id => id !== leader);
@@ -37,7 +37,7 @@ test.serial('the link between leader and a follower is cut: no election, writes 
 });
 
 test.serial(
-  'a chain of five, each reaching only its neighbours: a leader, commits, no ping-pong',
+  'five servers that reach only their neighbours keep a stable leader and commit writes',
   async t => {
     const cluster = await TestCluster.start(t, { count: 5, timing: 'default', hasProxies: true });
     await cluster.reaches('GREEN');
@@ -51,7 +51,7 @@ test.serial(
     const endAt = Date.now() + 10_000;
     await until('ten seconds over the chain', async () => {
       const view = await cluster.view();
-      t.is(view.term, settled.term, 'no ping-pong');
+      t.is(view.term, settled.term, 'the term is unchanged');
       t.is(view.leader, settled.leader);
       return Date.now() > endAt;
     });

@@ -10,7 +10,7 @@ import { freePorts } from '../fixtures/free-ports.ts';
 import { until } from '../fixtures/until.ts';
 import { answerAt, Visitors } from '../fixtures/visitors.ts';
 
-/* Services are reached under their published ports, wherever they run and whoever dies. */
+/* Tests the service proxy: published ports keep working through moves and failures. */
 
 const run = promisify(execFile);
 const main = 'dist/main.js';
@@ -32,7 +32,7 @@ async function follow(url: string): Promise<() => string> {
   return () => text;
 }
 
-test('whoever connects while a service moves is served, and its logs are read anywhere', async t => {
+test('a published port serves every connection while its service moves, and logs stay readable', async t => {
   const fleet = await Fleet.start(t);
   const { cluster } = fleet;
   const [port = 0] = await freePorts(1);
@@ -43,36 +43,36 @@ test('whoever connects while a service moves is served, and its logs are read an
   if (first === undefined) return t.fail();
   const heard = await follow(`${logs}?follow=true`);
   const visitors = new Visitors(port);
-  await until('the port is served', () => visitors.last === String(first.epoch));
+  await until('a response on the published port', () => visitors.last === String(first.epoch));
   const second = await fleet.move(first);
-  const [holder = ''] = await until('one has the port', async () => {
+  const [holder = ''] = await until('one node to listen on the port', async () => {
     const nodes = await listeningIn(fleet);
     return nodes.length === 1 && nodes;
   });
   const refuge = cluster.ids.find(id => id !== holder && id !== second.node);
   const third = await fleet.move(second, refuge);
   for (const { id } of [second, third]) {
-    await until(`${id} is heard`, () => heard().includes(`\n${id} | served /`));
+    await until(`log output from ${id}`, () => heard().includes(`\n${id} | served /`));
   }
   const one = await (await fetch(`${logs}?instance=${first.id}&service=web&tail=1`)).text();
-  t.is(one, 'served /\n', 'of one that is gone');
+  t.is(one, 'served /\n', 'the logs of a removed instance are readable');
   const flags = ['--config', join(cluster.folder, 'client.json'), '--tail', '1'];
   const { stdout } = await run(process.execPath, [main, 'service', 'logs', 'shop', ...flags]);
   t.is(stdout.match(/^\w+-\w+-\d+ \| served \/$/gm)?.length, 3, stdout);
 
-  // The port outlives its server, and still follows.
+  // The agent keeps the port open after its server is killed, and still follows moves.
   await cluster.kill(holder);
   await cluster.leader();
   const living = cluster.ids.find(id => id !== holder && id !== third.node);
   const fourth = await fleet.move(third, living);
-  await until('the next one is reached', () => visitors.last === String(fourth.epoch));
+  await until('a response from the new instance', () => visitors.last === String(fourth.epoch));
   await visitors.leave();
   t.deepEqual(visitors.failures, []);
   t.true(visitors.tookMs.length > 100, `${visitors.tookMs.length} connections`);
 
   const agent = join(cluster.folder, 'data', 'services', holder, 'agent.json');
   process.kill(JSON.parse(readFileSync(agent, 'utf8')).pid, 'SIGKILL');
-  const answered = await until('another agent has the port', () =>
+  const answered = await until('another agent to take over the port', () =>
     answerAt(port).catch(() => undefined),
   );
   t.is(answered, String(fourth.epoch));

@@ -17,8 +17,8 @@ const cli = (...words: readonly string[]): Promise<Outcome> =>
     ({ code, stderr }: { code: number; stderr: string }) => ({ code, output: stderr }),
   );
 
-test.serial('two of three disks are lost: the steps of the page bring everything back', async t => {
-  // With a log that is cut: a part of the objects is in the archive.
+test.serial('the documented recovery steps restore all data after two of three disks are lost', async t => {
+  // Force log compaction, so that some entries are in the archive.
   const limits = { snapshotIntervalBytes: 20_000, tailMaxBytes: 5000 };
   const cluster = await TestCluster.start(t, { limits });
   await cluster.send('PUT', '/v1/kv/greeting', 'hello');
@@ -26,7 +26,7 @@ test.serial('two of three disks are lost: the steps of the page bring everything
   await until('enough entries', () => writers.ackedCount > 200);
   await writers.stop();
   const entries = await cluster.entries();
-  await until('n2 has everything', async () => {
+  await until('n2 to catch up', async () => {
     const found = await cluster.entries('n2').catch(() => []);
     return found.length === entries.length;
   });
@@ -63,7 +63,7 @@ test.serial('two of three disks are lost: the steps of the page bring everything
   const recovered = await cli('recover', directory, '--config', config, '--yes');
   t.is(recovered.code, 0, recovered.output);
   t.regex(recovered.output, /is now the only server of a new cluster \(.+\)/);
-  // Its client server belonged to the old cluster.
+  // Restart the gateway, which is bound to the old cluster ID.
   await cluster.kill('client');
   cluster.startServer('n2');
   cluster.startClient();
@@ -93,7 +93,7 @@ test.serial('two of three disks are lost: the steps of the page bring everything
 });
 
 test.serial(
-  'of a damaged directory as much is exported as can be read, and nothing is changed',
+  'export saves the readable data of a corrupt directory without modifying it',
   async t => {
     const limits = { snapshotIntervalBytes: 20_000, tailMaxBytes: 5000 };
     const cluster = await TestCluster.start(t, { count: 1, limits });

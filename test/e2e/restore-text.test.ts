@@ -16,7 +16,7 @@ type Keys = {
   }[];
 };
 
-/** What people see of a store, whenever and by whatever entries it was made. */
+/** Returns the keys and journal entries of a cluster, without revisions or log indexes. */
 async function contentOf(cluster: TestCluster) {
   const { body } = await cluster.get<Keys>('/v1/kv?prefix=&limit=1000');
   const entries = await cluster.entries();
@@ -58,11 +58,11 @@ async function fill(cluster: TestCluster): Promise<void> {
   await transact('nobody');
 }
 
-test('a server that lost its disk kept its text log aside, and a new store is made of it', async t => {
+test('restore --from-text rebuilds the store from the text log kept after a disk loss', async t => {
   const limits = { snapshotIntervalBytes: 400 };
   const cluster = await TestCluster.start(t, { count: 1, hasTextRecords: true, limits });
   await fill(cluster);
-  // From a snapshot, behind which the log is cut: the text log goes on where it was.
+  // The text log must continue correctly after a restart from a snapshot with a compacted log.
   await cluster.kill('n0');
   cluster.startServer('n0');
   await cluster.leader();
@@ -77,7 +77,7 @@ test('a server that lost its disk kept its text log aside, and a new store is ma
   cluster.startClient();
   await cluster.leader();
   const kept = join(cluster.folder, 'data', 'logs_node_0', 'logs.before.txt');
-  await until('the old text log is there', () => existsSync(kept));
+  await until('logs.before.txt to be created', () => existsSync(kept));
   t.regex(cluster.output('n0'), /the old text log is kept as .*logs\.before\.txt/);
   t.deepEqual(await contentOf(cluster), { keys: [], entries: [] });
   const config = join(cluster.folder, 'n0.json');

@@ -6,12 +6,14 @@ import { promisify } from 'node:util';
 import test from 'ava';
 import { freePorts } from '../fixtures/free-ports.ts';
 
-/* The doors of the course project, at servers in the background. */
+/*
+ * Tests `scripts/run.sh`, `scripts/stop.sh` and the compatibility endpoints `/hello` and `/submit`.
+ */
 
 const run = promisify(execFile);
 type Body = Readonly<Record<string, unknown>>;
 
-test('run.sh starts servers, each of them takes commands, and stop.sh ends them', async t => {
+test('run.sh starts servers that all accept /submit, and stop.sh stops them', async t => {
   const folder = mkdtempSync(join(tmpdir(), 'gossip-raft-run-'));
   const [http = 0, port = 0] = await freePorts(2);
   const env = {
@@ -39,7 +41,7 @@ test('run.sh starts servers, each of them takes commands, and stop.sh ends them'
   for (const place of [0, 1, 2]) {
     const command = `{"id":${place},"command":{"set":"x"}}`;
     t.like(await ask(place, '/submit', command), { status: 200, body: { id: String(place) } });
-    // Under its id it counts once.
+    // A command with the same ID is deduplicated, even on another server.
     t.like((await ask((place + 1) % 3, '/submit', command)).body, { duplicate: true });
     const alone = await ask(place, '/submit', command, { 'x-no-forward': '1' });
     const leads = leader === `n${place}`;

@@ -3,7 +3,7 @@ import type { Instance } from '../../src/machines/services/instance.ts';
 import { Fleet, unitOf } from '../fixtures/fleet.ts';
 import { until } from '../fixtures/until.ts';
 
-/* Services as real processes, while servers and agents come, go, and stand still. */
+/* Tests process services while servers and agents are killed, restarted and suspended. */
 
 const patienceMs = 60_000;
 const pidsOf = (fleet: Fleet): readonly number[] =>
@@ -14,10 +14,10 @@ const pidsOf = (fleet: Fleet): readonly number[] =>
 const nodesOf = (all: readonly Instance[]): readonly (string | undefined)[] =>
   all.map(({ node }) => node);
 
-test.serial('all servers are killed and started again: what ran is found, not doubled', async t => {
+test.serial('running instances are adopted, not duplicated, after all servers restart', async t => {
   const fleet = await Fleet.start(t);
   const { cluster } = fleet;
-  // On a busy machine a server needs seconds to start.
+  // Use long fencing timeouts, because a server can take seconds to start on a busy machine.
   await fleet.silence(40_000, 60_500);
   await fleet.deploy('shop', unitOf('web', { replicas: 3 }));
   const before = await fleet.areWell(3);
@@ -28,7 +28,7 @@ test.serial('all servers are killed and started again: what ran is found, not do
     const all = await fleet.instances();
     return all.length === 3 && all.every(({ state }) => state === 'healthy');
   };
-  await until('they are well', () => isSame().catch(() => false), patienceMs);
+  await until('all instances to be healthy', () => isSame().catch(() => false), patienceMs);
   t.deepEqual(
     (await fleet.instances()).map(({ epoch }) => epoch),
     before.map(({ epoch }) => epoch),
@@ -37,14 +37,14 @@ test.serial('all servers are killed and started again: what ran is found, not do
 });
 
 test.serial(
-  'a server that is stopped gives its services away at once, also without an agent',
+  'a graceful shutdown moves services immediately, even if the agent was killed',
   async t => {
     const fleet = await Fleet.start(t);
-    // Nobody is to wait for that.
+    // These timeouts are longer than the wait below, so the move cannot depend on them.
     await fleet.silence(40_000, 60_500);
     await fleet.deploy('shop', unitOf('web'));
     const [{ node = '', id = '' } = {}] = await fleet.areWell(1);
-    // The next agent does without the file, which nobody can read any more.
+    // The replacement agent must start without reading the configuration file.
     fleet.cluster.breakFile(node);
     process.kill(fleet.agentOf(node), 'SIGKILL');
     fleet.cluster.signal(node, 'SIGTERM');
@@ -53,12 +53,12 @@ test.serial(
       const [one] = await fleet.areWell(1);
       return one?.id === id && one.node !== node;
     };
-    t.true(await until('it runs elsewhere', elsewhere, 30_000));
+    t.true(await until('the instance to run on another server', elsewhere, 30_000));
     t.is(fleet.processes().length, 1);
   },
 );
 
-test.serial('a server that stands still runs nothing when others have its services', async t => {
+test.serial('the instances of a suspended server stop before they are rescheduled', async t => {
   const fleet = await Fleet.start(t);
   const { cluster } = fleet;
   await fleet.deploy('shop', unitOf('web', { replicas: 3 }));
@@ -66,9 +66,9 @@ test.serial('a server that stands still runs nothing when others have its servic
   const [{ node = '' } = {}] = before;
   const old = before.find(one => one.node === node)?.epoch;
   cluster.signal(node, 'SIGSTOP');
-  // Its agent goes on, and hears nothing more.
+  // The agent keeps running but loses contact with its server, so it fences its instances.
   const isElsewhere = async () => !nodesOf(await fleet.instances()).includes(node);
-  await until('others have them', () => isElsewhere().catch(() => false), patienceMs);
+  await until('the instances to be rescheduled', () => isElsewhere().catch(() => false), patienceMs);
   t.false(fleet.processes().some(({ epoch }) => epoch === old));
   cluster.signal(node, 'SIGCONT');
   const after = await fleet.areWell(3);
@@ -81,23 +81,23 @@ test.serial('a server that stands still runs nothing when others have its servic
   );
 });
 
-test.serial('an agent that stands still has a successor, which looks after what runs', async t => {
+test.serial('a suspended agent is replaced, and a dead instance is then restarted', async t => {
   const fleet = await Fleet.start(t);
   await fleet.deploy('shop', unitOf('web'));
   const [{ node = '', epoch = 0 } = {}] = await fleet.areWell(1);
   const agent = fleet.agentOf(node);
   process.kill(agent, 'SIGSTOP');
   for (const pid of pidsOf(fleet)) process.kill(-pid, 'SIGKILL');
-  await until('another agent', () => ![0, agent].includes(fleet.agentOf(node)), patienceMs);
+  await until('a new agent', () => ![0, agent].includes(fleet.agentOf(node)), patienceMs);
   const isAgainWell = async (): Promise<boolean> => {
     const [one] = await fleet.areWell(1);
     return one !== undefined && one.epoch > epoch;
   };
-  t.true(await until('it runs again', isAgainWell, patienceMs));
+  t.true(await until('the instance to restart', isAgainWell, patienceMs));
   t.is(fleet.processes().length, 1);
 });
 
-test.serial('the leader dies at each step of a move: one instance is left', async t => {
+test.serial('exactly one instance remains when the leader is killed at any step of a move', async t => {
   const fleet = await Fleet.start(t);
   const { cluster } = fleet;
   await fleet.silence(40_000, 60_500);
@@ -113,16 +113,16 @@ test.serial('the leader dies at each step of a move: one instance is left', asyn
       by: 'me',
     });
     const isThere = async () => (await fleet.instances()).some(({ state }) => state === step);
-    // It may be over before anybody has looked.
+    // The step may finish before polling sees it.
     await until(step, isThere, 3000).catch(() => undefined);
     await cluster.kill(leader);
     cluster.startServer(leader);
-    // The new one; or the old one, when the new one was to run where the leader died.
+    // The old instance may be the one that remains, if the move's target was the killed leader.
     const isOne = async (): Promise<boolean> => {
       const [one] = await fleet.areWell(1);
       const running = fleet.processes();
       return running.length === 1 && running[0]?.epoch === one?.epoch;
     };
-    t.true(await until('one runs', isOne, patienceMs), step);
+    t.true(await until('exactly one running instance', isOne, patienceMs), step);
   }
 });

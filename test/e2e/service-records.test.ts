@@ -5,24 +5,24 @@ import { hasGroup, recordsIn } from '../../src/orchestrator/drivers/process/proc
 import { TestCluster } from '../fixtures/test-cluster.ts';
 import { until } from '../fixtures/until.ts';
 
-/* What people find in the files of servers that run services. */
+/* Tests the output files of servers that run services. */
 
 type Placed = { readonly instance: string; readonly node: string };
 
-test('servers tell of services in the same file, in sentences, and with times', async t => {
+test('servers record a placement in identical decision files, their logs and timing CSVs', async t => {
   const workloads = { allow: { commands: ['sleep'] } };
   const cluster = await TestCluster.create(t, { workloads, timing: 'default' });
   const data = join(cluster.folder, 'data');
   const processes = () =>
     cluster.ids.flatMap(id => recordsIn(join(data, 'services', id)).filter(hasGroup));
-  // What their agents would end a little later.
+  // Kill leftover service processes instead of waiting for the agents to do it.
   t.teardown(() => {
     for (const { pid } of processes()) process.kill(-pid, 'SIGKILL');
   });
   writeFileSync(join(cluster.folder, '.env'), 'LOG_PATH=decisions/\nTIME=1\n');
   for (const id of cluster.ids) cluster.startServer(id);
   cluster.startClient();
-  await until('all servers run services', async () => {
+  await until('a usable driver on all servers', async () => {
     const { body } = await cluster
       .get<{ nodes: { drivers: object }[] }>('/v1/nodes')
       .catch(() => ({ body: { nodes: [] } }));
@@ -38,12 +38,12 @@ test('servers tell of services in the same file, in sentences, and with times', 
   t.is(answer.status, 200, answer.body);
   const [{ instance, node }] = JSON.parse(answer.body).instances as [Placed];
   const unit = join(data, 'services', node, instance, 'unit.json');
-  await until('what runs lies beside it', () => existsSync(unit));
+  await until('unit.json to be written', () => existsSync(unit));
   t.like(JSON.parse(readFileSync(unit, 'utf8')), { services: [{ name: 'web' }] });
 
   const files = (): readonly string[] =>
     cluster.ids.map(id => readFileSync(join(cluster.folder, 'decisions', `${id}.json`), 'utf8'));
-  const texts = await until('the same in all files', () => {
+  const texts = await until('identical decision files', () => {
     const all = files();
     return new Set(all).size === 1 && all[0]?.includes(instance) && all;
   });
@@ -60,14 +60,14 @@ test('servers tell of services in the same file, in sentences, and with times', 
     const phases = new Set(all.map(row => row.split(',')[2]));
     return phases.size === 8 && all;
   });
-  t.is(new Set(rows.map(row => row.split(',')[0])).size, 1, 'under one number');
+  t.is(new Set(rows.map(row => row.split(',')[0])).size, 1, 'all phases have the same request number');
   const resources = readFileSync(join(data, 'resources', `${node}.csv`), 'utf8');
   t.regex(resources, /^Times,Cpu,Mem\n\d{4}-\S+,[\d.]+,[\d.]+\n/);
 
   const sentence = `placed web on ${node}: it is wanted`;
   const isTold = (id: string): boolean => cluster.output(id).split(sentence).length === 2;
-  t.true(cluster.ids.every(isTold), 'once by each server');
-  // It applies the entry once more, and has told of it.
+  t.true(cluster.ids.every(isTold), 'each server logs the placement once');
+  // A restarted server applies the entry again, but must not log it again.
   const other = cluster.ids.find(id => id !== node) ?? '';
   await cluster.kill(other);
   cluster.startServer(other);
@@ -75,5 +75,5 @@ test('servers tell of services in the same file, in sentences, and with times', 
   t.true(isTold(other));
 
   t.is((await cluster.send('DELETE', '/v1/deployments/shop')).status, 200);
-  await until('it goes with it', () => !existsSync(unit));
+  await until('unit.json to be removed', () => !existsSync(unit));
 });

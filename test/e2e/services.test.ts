@@ -2,16 +2,16 @@ import test from 'ava';
 import { Fleet, serverProgram, unitOf } from '../fixtures/fleet.ts';
 import { until } from '../fixtures/until.ts';
 
-/* Services as real processes, on real servers. */
+/* Tests services that run as processes on real servers. */
 
 const patienceMs = 60_000;
 
-test.serial('services run on real servers, and follow when one dies, never twice', async t => {
+test.serial('instances are spread across servers and rescheduled without duplicates when one dies', async t => {
   const fleet = await Fleet.start(t);
   const { cluster } = fleet;
   t.like(await fleet.deploy('shop', unitOf('web', { replicas: 3 })), { type: 'done' });
   const before = await fleet.areWell(3);
-  t.is(new Set(before.map(one => one.node)).size, 3, 'one on each server');
+  t.is(new Set(before.map(one => one.node)).size, 3, 'one instance per server');
   for (const { addresses, epoch } of before) {
     const [{ address = '' } = {}] = addresses;
     t.is(await (await fetch(`http://${address}`)).text(), String(epoch));
@@ -19,7 +19,7 @@ test.serial('services run on real servers, and follow when one dies, never twice
   const leader = await cluster.leader();
   await cluster.kill(leader);
   const after = await until(
-    'all run elsewhere',
+    'the instances to be rescheduled',
     async () => {
       const all = await fleet.areWell(3);
       return all.every(one => one.node !== leader) && all;
@@ -32,21 +32,21 @@ test.serial('services run on real servers, and follow when one dies, never twice
     after.map(({ epoch }) => epoch).sort((a, b) => a - b),
   );
   await fleet.say({ op: 'services.remove', name: 'shop', by: 'somebody' });
-  await until('nothing runs', () => fleet.processes().length === 0);
+  await until('all processes to exit', () => fleet.processes().length === 0);
 });
 
-test.serial('a server that is removed gives its services away first', async t => {
+test.serial('removing a member moves its services first', async t => {
   const fleet = await Fleet.start(t);
   t.like(await fleet.deploy('shop', unitOf('web')), { type: 'done' });
   const [{ node = '' } = {}] = await fleet.areWell(1);
-  // Whoever asks waits for that, and may have to ask again on a busy machine.
+  // The request waits for the drain, and may time out on a busy machine.
   const remove = () => fleet.cluster.send('DELETE', `/v1/members/${node}`);
-  await until('it is removed', async () => (await remove()).status === 202, patienceMs);
+  await until('the removal to be accepted', async () => (await remove()).status === 202, patienceMs);
   const all = await fleet.instances();
   t.true(all.some(one => one.state === 'healthy' && one.node !== node));
 });
 
-test.serial('a compose file through the gateway of a follower runs processes', async t => {
+test.serial('a compose file sent to the TCP port of a follower starts its processes', async t => {
   const fleet = await Fleet.start(t);
   const { cluster } = fleet;
   const leader = await cluster.leader();
@@ -67,14 +67,14 @@ services:
 `;
   const [web = '', store = '', warning] = (await fleet.send(follower, file)).split('\n');
   t.regex(web, /^accepted web [a-z]+-[a-z]+-\d+ -> n\d \(load \d+\)$/);
-  t.is(store, web.replace('web', 'store'), 'they stay together');
+  t.is(store, web.replace('web', 'store'), 'dependent services share an instance');
   t.is(warning, 'warning: "version" is ignored: there is only one');
   const [instance] = await fleet.areWell(1);
   t.is(instance?.addresses.length, 2);
   t.is(fleet.processes().length, 2);
   const again = await fleet.send(leader, file);
-  t.true(again.startsWith(web.replace(/\(load.*/, '')), 'nothing changes but the load');
+  t.true(again.startsWith(web.replace(/\(load.*/, '')), 'redeploying keeps the placement');
   t.regex(await fleet.send(leader, 'services: {}'), /^rejected: .*"ServiceType" is missing/);
   await fleet.say({ op: 'services.remove', name: 'web-store', by: 'somebody' });
-  await until('nothing runs', () => fleet.processes().length === 0);
+  await until('all processes to exit', () => fleet.processes().length === 0);
 });

@@ -6,7 +6,7 @@ import test from 'ava';
 import { TestCluster } from '../fixtures/test-cluster.ts';
 import { until } from '../fixtures/until.ts';
 
-test.serial('one entry first, then three: numbered without gap on every server', async t => {
+test.serial('journal entries get the same consecutive sequence numbers on every server', async t => {
   const cluster = await TestCluster.start(t);
   const one = await cluster.put([{ hello: 'world' }]);
   t.is(one.status, 200);
@@ -37,7 +37,7 @@ test.serial('one entry first, then three: numbered without gap on every server',
   t.is((await cluster.reaches('GREEN')).health, 'GREEN');
 });
 
-test.serial('a batch of a thousand is one batch', async t => {
+test.serial('a batch of 1,000 entries is committed in order', async t => {
   const cluster = await TestCluster.start(t);
   const objects = Array.from({ length: 1000 }, (_, place) => ({ place, text: 'x'.repeat(100) }));
   const { status, body } = await cluster.put(objects);
@@ -51,7 +51,7 @@ test.serial('a batch of a thousand is one batch', async t => {
   }
 });
 
-test.serial('servers may start in any order, long after the client server', async t => {
+test.serial('servers can start in any order, after the gateway', async t => {
   const cluster = await TestCluster.create(t);
   cluster.startClient();
   await until('RED without servers', async () => {
@@ -72,12 +72,12 @@ test.serial('servers may start in any order, long after the client server', asyn
   t.deepEqual(
     (await cluster.entries()).map(({ data }) => data),
     [{ now: true }],
-    'what was rejected never appears',
+    'the rejected write is not in the journal',
   );
 });
 
 test.serial(
-  'the scripts work from any folder, and a signal ends them with exit code 0',
+  'the start scripts work from any directory and exit with code 0 on a signal',
   async t => {
     const cluster = await TestCluster.create(t);
     const run = (script: string, ...flags: string[]) =>
@@ -105,13 +105,13 @@ test.serial(
   },
 );
 
-test.serial('a cluster at rest writes less than a line a second', async t => {
+test.serial('an idle server logs at most one line per second', async t => {
   const cluster = await TestCluster.start(t);
   await cluster.reaches('GREEN');
   const quietMs = 3000;
   const before = cluster.ids.map(id => cluster.output(id).length);
   const startedAt = Date.now();
-  await until('a quiet while', () => Date.now() - startedAt > quietMs);
+  await until('the idle period to pass', () => Date.now() - startedAt > quietMs);
   for (const [place, id] of cluster.ids.entries()) {
     const lines = cluster.output(id).slice(before[place]).split('\n').length - 1;
     t.true(lines <= quietMs / 1000, `${id}: ${lines} lines`);

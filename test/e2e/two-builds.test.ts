@@ -14,10 +14,10 @@ import { Writers } from '../fixtures/writers.ts';
 
 const run = promisify(execFile);
 
-/* The next version of the program knows one operation more; servers are updated one by one. */
+/* Upgrades the servers one by one to a synthetic next version that has one more operation. */
 
 test.serial(
-  'two builds in one cluster, rolled up under load: nothing parts, nothing is lost',
+  'a rolling upgrade under load loses no write and raises the feature level only at the end',
   async t => {
     const folder = secondBuild('second-build');
     t.teardown(() => rmSync(folder, { recursive: true, force: true }));
@@ -51,7 +51,9 @@ test.serial(
       await follows(id);
     };
 
-    /** Of each server: its version, the commands in use there, and those that it knows. */
+    /**
+     * Waits until the members report these versions, active feature levels and supported levels.
+     */
     const shows = (told: readonly string[]): Promise<unknown> =>
       until(`/v1/cluster shows ${told.join(', ')}`, async () => {
         const found = (await cluster.view()).members.map(
@@ -65,18 +67,19 @@ test.serial(
     await startAgain('n1', next);
     const mixed = ['n0', 'n1'].map(id => `${id} ${nextVersion}: ${knownLevel} of ${nextLevel}`);
     await shows([...mixed, `n2 ${version}: ${knownLevel} of ${knownLevel}`]);
-    // Whoever leads may be of either build: one does not know the operation, the other knows who.
+    // An old leader cannot decode the operation. A new leader names the server that lacks it.
     t.regex(await doNothing(), /n2|cannot be read/);
-    // Rolled back before all were updated: nothing of the new level is in the log.
+    // A downgrade is possible until all servers are upgraded, because the new level is not in use.
     await startAgain('n0');
     await startAgain('n0', next);
     await startAgain('n2', next);
-    await until('all know it', async () => (await doNothing()) === 'done');
+    await until('the new operation to succeed', async () => (await doNothing()) === 'done');
     await shows(['n0', 'n1', 'n2'].map(id => `${id} ${nextVersion}: ${nextLevel} of ${nextLevel}`));
 
-    // Whatever the log or the snapshot holds by now, the old version does not go on with it.
+    // The old version must now refuse to run, whether it finds the new level in the log or a
+    // snapshot.
     const count = writers.ackedCount;
-    await until('some more is written', () => writers.ackedCount > count + 500);
+    await until('500 more acknowledged entries', () => writers.ackedCount > count + 500);
     cluster.signal('n0', 'SIGTERM');
     await cluster.exitOf('n0');
     cluster.startServer('n0');

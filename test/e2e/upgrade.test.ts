@@ -10,7 +10,7 @@ import { until } from '../fixtures/until.ts';
 const run = promisify(execFile);
 const upgrading = /the cluster is being upgraded: waiting for n2/;
 
-test.serial('old directories are upgraded when all servers are new', async t => {
+test.serial('data directories from 0.1 are upgraded once all servers run the new version', async t => {
   const cluster = await TestCluster.create(t);
   const facts = takeOldDirectories(cluster);
   cluster.startServer('n0');
@@ -24,7 +24,7 @@ test.serial('old directories are upgraded when all servers are new', async t => 
     await until(`${id} is upgraded`, () => /the data is upgraded/.test(cluster.output(id)));
     t.regex(cluster.output(id), /the data directory was written by an older version/);
   }
-  // The client server tries a server that was down again after up to a second.
+  // The gateway takes up to a second to reconnect to a server that was down.
   await cluster.reaches('GREEN');
   await holdsAll(t, cluster, facts);
   const beforeUpgrade = await cluster.get('/v1/kv/greeting?revision=1');
@@ -43,7 +43,7 @@ test.serial('old directories are upgraded when all servers are new', async t => 
   await run(process.execPath, ['dist/main.js', 'backup', file, '--config', config]);
 });
 
-test.serial('an upgrade that is killed at any moment is made again', async t => {
+test.serial('an upgrade completes after the servers are killed at each of its stages', async t => {
   const cluster = await TestCluster.create(t);
   const facts = takeOldDirectories(cluster);
   const begun: readonly ((id: string) => boolean)[] = [
@@ -54,7 +54,7 @@ test.serial('an upgrade that is killed at any moment is made again', async t => 
   ];
   for (const hasBegun of begun) {
     for (const id of cluster.ids) cluster.startServer(id);
-    await until('that moment', () => cluster.ids.every(hasBegun));
+    await until('the next upgrade stage', () => cluster.ids.every(hasBegun));
     await cluster.kill(...cluster.ids);
   }
   for (const id of cluster.ids) cluster.startServer(id);
@@ -67,14 +67,14 @@ test.serial('an upgrade that is killed at any moment is made again', async t => 
   t.true(JSON.parse(body).token > facts.lock.token, body);
 });
 
-/** Nothing is read or written yet, and the answer names who is waited for. */
+/** Asserts that reads and writes are rejected with an error that names the missing server. */
 async function refusesAll(t: ExecutionContext, cluster: TestCluster): Promise<void> {
   const asked = [
     () => cluster.send('PUT', '/v1/kv/early', '1'),
     () => cluster.get('/v1/kv/greeting'),
   ];
   for (const ask of asked) {
-    const { status, body } = await until('a refusal for the upgrade', async () => {
+    const { status, body } = await until('an "upgrade in progress" rejection', async () => {
       const answer = await ask();
       return upgrading.test(JSON.stringify(answer.body)) ? answer : undefined;
     });
@@ -102,7 +102,7 @@ async function holdsAll(
   t.is(batch.body.first, last.first);
 }
 
-/** Under its old token the lock still guards; what was named before counts once. */
+/** Asserts that the fencing token, idempotency key and sequence numbers survived the upgrade. */
 async function takesLockAndPosts(
   t: ExecutionContext,
   cluster: TestCluster,
@@ -127,7 +127,7 @@ async function takesLockAndPosts(
   t.is(next.body['first'], last.last + 1);
 }
 
-/** A snapshot of what the upgrade has made: no old server could read it. */
+/** Returns whether the server has written a snapshot since the upgrade. */
 function hasNew(cluster: TestCluster, id: string): boolean {
   const names = readdirSync(join(cluster.folder, 'data', id));
   return names.some(

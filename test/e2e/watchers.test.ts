@@ -6,9 +6,9 @@ import { memoryOf } from '../bench/processes.ts';
 import { TestCluster } from '../fixtures/test-cluster.ts';
 import { until } from '../fixtures/until.ts';
 
-/* Thousands who watch, and some who do not read, before a real client server. */
+/* Tests a real gateway with thousands of watchers, and with watchers that do not read. */
 
-/** Opens a watch; resolves when it has begun. */
+/** Opens a watch and resolves when its first data arrives. */
 function watch(cluster: TestCluster, agent: Agent, path: string): Promise<IncomingMessage> {
   return new Promise((resolve, reject) => {
     const request = get(`${cluster.url}${path}`, { agent }, response => {
@@ -25,10 +25,10 @@ async function upstreams(cluster: TestCluster): Promise<number> {
   return Number(count);
 }
 
-/** What a process has worked, however busy the machine is: in user and system mode. */
+/** Returns a process's user and system CPU time, which does not depend on the machine's load. */
 function workedMs(cluster: TestCluster, id: string): number {
   const stat = readFileSync(`/proc/${cluster.process(id).pid}/stat`, 'utf8');
-  // Behind the name of the program, which may hold anything, in hundredths of a second.
+  // Skip the program name, which may contain any character. Times are in hundredths of a second.
   const [user, system] = stat
     .slice(stat.lastIndexOf(')') + 2)
     .split(' ')
@@ -36,7 +36,7 @@ function workedMs(cluster: TestCluster, id: string): number {
   return 10 * (Number(user) + Number(system));
 }
 
-/** What a put, and telling of it, costs all processes of the cluster together. */
+/** Returns the CPU time per put across all processes, including the delivery of watch events. */
 async function workPerPutMs(
   cluster: TestCluster,
   count: number,
@@ -54,10 +54,10 @@ async function workPerPutMs(
 }
 
 test.serial(
-  '2,000 watchers of one prefix are one watch, and a put hardly waits for them',
+  '2,000 watchers of one prefix share one upstream watch and add little CPU per put',
   async t => {
     const cluster = await TestCluster.start(t, { timing: 'default' });
-    // The first ones also compile the program.
+    // Warm up the JIT compiler.
     await workPerPutMs(cluster, 100);
     const quietMs = await workPerPutMs(cluster, 30);
     const agent = new Agent({ maxSockets: Number.POSITIVE_INFINITY });
@@ -76,17 +76,17 @@ test.serial(
     }
     t.is(await upstreams(cluster), 1);
     const watchedMs = await workPerPutMs(cluster, 30, () =>
-      until('all are told of everything', () => told.every(count => count === 30)),
+      until('all watchers to receive all events', () => told.every(count => count === 30)),
     );
-    t.log(`work for a put: ${quietMs} ms, with 2,000 watchers ${watchedMs} ms`);
-    // A put took 192 ms when each of them had a watch of its own, almost all of it such work.
+    t.log(`CPU per put: ${quietMs} ms without watchers, ${watchedMs} ms with 2,000`);
+    // One upstream watch per watcher would cost about 190 ms per put.
     t.true(watchedMs < quietMs + 100, `${quietMs} ms, ${watchedMs} ms`);
     agent.destroy();
-    await until('nobody watches any more', async () => (await upstreams(cluster)) === 0);
+    await until('the upstream watch to close', async () => (await upstreams(cluster)) === 0);
   },
 );
 
-test.serial('watchers that do not read cost no memory, and are ended', async t => {
+test.serial('watchers that do not read use bounded memory and are disconnected', async t => {
   const cluster = await TestCluster.start(t, { count: 1, timing: 'default' });
   const agent = new Agent({ maxSockets: Number.POSITIVE_INFINITY });
   t.teardown(() => agent.destroy());
@@ -103,18 +103,18 @@ test.serial('watchers that do not read cost no memory, and are ended', async t =
     most = Math.max(most, memoryOf(cluster, 'client'));
   }
   const grownMiB = Math.round(most - before);
-  t.log(`100 watchers that do not read, 60 MiB told: ${grownMiB} MiB more`);
-  // Each of them on its own would hold 4 MiB and more.
+  t.log(`60 MiB of events for 100 stalled watchers increased memory by ${grownMiB} MiB`);
+  // Separate buffers would take at least 4 MiB per watcher.
   t.true(grownMiB < 150, `${grownMiB} MiB`);
-  await until('all of them are cut off', async () => (await upstreams(cluster)) === 0);
+  await until('all stalled watchers to be disconnected', async () => (await upstreams(cluster)) === 0);
   for (const response of stuck) response.destroy();
 });
 
-test.serial('a watcher that comes back goes on where it was, though much has happened', async t => {
+test.serial('a watcher resumes from an old revision and then rejoins the shared watch', async t => {
   const cluster = await TestCluster.start(t, { count: 1, timing: 'default' });
   const agent = new Agent({ maxSockets: Number.POSITIVE_INFINITY });
   t.teardown(() => agent.destroy());
-  // Somebody else keeps the shared watch open.
+  // Another watcher keeps the shared watch open.
   const other = await watch(cluster, agent, '/v1/watch?prefix=w/');
   other.resume();
   const { body } = await cluster.send('PUT', '/v1/kv/w/first', 'x');
@@ -131,9 +131,9 @@ test.serial('a watcher that comes back goes on where it was, though much has hap
     text = parts.pop() ?? '';
     for (const part of parts) seen.push(...(/"key":"(w\/\w+)"/.exec(part)?.slice(1) ?? []));
   });
-  await until('it has seen what it missed', () => seen.length === 12);
-  await until('it is one of many again', async () => (await upstreams(cluster)) === 1);
+  await until('the missed events', () => seen.length === 12);
+  await until('the watcher to rejoin the shared watch', async () => (await upstreams(cluster)) === 1);
   await cluster.send('PUT', '/v1/kv/w/last', 'x');
-  await until('it is told of what comes', () => seen.at(-1) === 'w/last');
+  await until('the next live event', () => seen.at(-1) === 'w/last');
   t.deepEqual(seen, [...Array.from({ length: 12 }, (_, number) => `w/${number}`), 'w/last']);
 });

@@ -10,7 +10,9 @@ import { TestCluster } from '../fixtures/test-cluster.ts';
 type Ended = { readonly code: unknown; readonly stderr: string; readonly stdout: string };
 type Case = readonly [expected: RegExp, ...flags: string[]];
 
-/** What takes longer hangs. Some of the commands look for a cluster for five seconds. */
+/**
+ * A command that takes longer is considered hung. Some commands wait five seconds for a cluster.
+ */
 const endsWithinMs = 15_000;
 const atATime = 4;
 
@@ -25,7 +27,7 @@ const run = (
     ).stdin?.end();
   });
 
-/** One sentence on the error output, an exit code that says so, and no stack trace. */
+/** Asserts that each command exits with code 1 or 2 and a one-line error without a stack trace. */
 async function refuseAll(t: ExecutionContext, cases: readonly Case[]): Promise<void> {
   const left = [...cases];
   const work = async (): Promise<void> => {
@@ -42,7 +44,7 @@ async function refuseAll(t: ExecutionContext, cases: readonly Case[]): Promise<v
   await Promise.all(Array.from({ length: atATime }, work));
 }
 
-test.serial('wrong words: one sentence and an exit code, without a cluster', async t => {
+test.serial('invalid arguments give a one-line error and a non-zero exit code', async t => {
   const cluster = await TestCluster.create(t, { count: 1 });
   const good = join(cluster.folder, 'n0.json');
   const write = (name: string, text: string): string => {
@@ -139,7 +141,7 @@ test.serial('wrong words: one sentence and an exit code, without a cluster', asy
   ]);
 });
 
-test.serial('a cluster that is not there is one sentence, soon', async t => {
+test.serial('commands fail promptly with a one-line error when the cluster is unreachable', async t => {
   const [port = 0] = await freePorts(1);
   const cluster = await TestCluster.create(t, { count: 1 });
   const config = join(cluster.folder, 'away.json');
@@ -155,7 +157,7 @@ test.serial('a cluster that is not there is one sentence, soon', async t => {
   ]);
 });
 
-test.serial('what the cluster refuses is one sentence, and nothing is done', async t => {
+test.serial('commands that the cluster rejects give a one-line error and change nothing', async t => {
   const cluster = await TestCluster.start(t, { count: 1 });
   const at = ['--config', join(cluster.folder, 'n0.json')];
   t.deepEqual(await run(['kv', 'SET', 'word', 'hello', ...at]), {
@@ -182,7 +184,7 @@ function write(cluster: TestCluster, text: string): string {
   return path;
 }
 
-test.serial('the version is told, and the environment names files as flags do', async t => {
+test.serial('--version prints the version, and GOSSIP_RAFT_CONFIG selects the configuration file', async t => {
   const { version } = JSON.parse(readFileSync('package.json', 'utf8'));
   const { stdout } = await run(['--version']);
   t.is(stdout, `${version} (feature level ${knownLevel})\n`);
