@@ -6,7 +6,9 @@ import { linearizableRun, type Misfortune } from '../fixtures/linearizable-run.t
 import { Owner } from '../fixtures/owner.ts';
 import { TestCluster } from '../fixtures/test-cluster.ts';
 
-/* `npm run linearize -- 30`: real servers, real harm, and a verdict each time. */
+/*
+ * `npm run linearize -- 30`: injects faults into 30 real clusters and checks each client history.
+ */
 
 const runs = Number(process.argv[2] ?? 30);
 const misfortunes: readonly Misfortune[] = ['kill -9', 'SIGSTOP', 'cut links'];
@@ -14,14 +16,14 @@ const harmsPerRun = 4;
 let operations = 0;
 let failures = 0;
 
-/** No run comes again: what its clients saw is kept, to be searched at leisure. */
+/** Saves a history for later analysis, because a run cannot be replayed. Returns the path. */
 function keep(history: StoreHistory): string {
   const path = join(tmpdir(), `linearize-${process.pid}-${failures}.json`);
   writeFileSync(path, JSON.stringify(history.operations()));
   return path;
 }
 
-/** What came of one run, in words. */
+/** Runs one test and returns a summary line. */
 async function harmed(
   owner: Parameters<typeof TestCluster.start>[0],
   misfortune: Misfortune,
@@ -50,14 +52,14 @@ for (let run = 0; run < runs; run += 1) {
   try {
     process.stdout.write(`run ${run + 1}: ${await harmed(owner, misfortune, count)}\n`);
   } catch (error) {
-    // It proves nothing: to be looked at, and not to be counted among those that passed.
+    // An aborted run proves nothing, so it counts as a failure.
     failures += 1;
-    process.stdout.write(`run ${run + 1}: broken off: ${(error as Error).message}\n`);
+    process.stdout.write(`run ${run + 1}: aborted: ${(error as Error).message}\n`);
   } finally {
     await owner.end();
   }
 }
 process.stdout.write(
-  `${runs} runs, ${operations} operations, ${failures} not linearizable or broken off\n`,
+  `${runs} runs, ${operations} operations, ${failures} not linearizable or aborted\n`,
 );
 process.exitCode = failures === 0 ? 0 : 1;

@@ -1,25 +1,28 @@
 import type { Link, Packets } from './laboratory.ts';
 
 /*
- * The cuts, as data. `L` is who leads when the cut begins, `A` to `D` are the others by name.
- * `L-A` loses what these two send each other, `L>A` only what the first sends, `L-*` is all links
- * of the leader.
+ * Network partition scenarios. `L` is the leader when the partition starts, and `A` to `D` are the
+ * other servers in name order. `L-A` blocks both directions, `L>A` blocks only packets from L to A,
+ * and `L-*` blocks all links of the leader.
  */
 
 export type Cut = {
   readonly name: string;
-  /** How many servers the clusters have that are cut so. */
+  /** The cluster sizes that this scenario applies to. */
   readonly counts: readonly number[];
-  /** Links that are lost; several take turns of two seconds. */
+  /** The blocked links. Multiple entries alternate every two seconds. */
   readonly lost: readonly string[];
-  /** Lost before, for less than an election timeout: so who is cut off holds an older log. */
+  /**
+   * Links blocked beforehand for less than an election timeout, so that a server's log falls
+   * behind.
+   */
   readonly before?: string;
   readonly packets?: Packets;
 };
 
 const places = 'LABCD';
 
-/** The links that a text like `L-A A>B` names, where the leader is the first of the servers. */
+/** Parses a pattern such as `L-A A>B` into directed links. `servers[0]` is the leader. */
 export function linksOf(text: string, servers: readonly string[]): Link[] {
   const named = (letter: string): readonly string[] =>
     letter === '*' ? servers : servers.filter((_, place) => places[place] === letter);
@@ -33,7 +36,7 @@ export function linksOf(text: string, servers: readonly string[]): Link[] {
   );
 }
 
-/** Of five servers. */
+/** Returns all links of a five-server cluster except the given ones. */
 function allBut(left: string): string {
   const isLeft = (pair: string): boolean =>
     left.includes(pair) || left.includes([...pair].reverse().join(''));
@@ -47,7 +50,7 @@ const every = [3, 5];
 const packets = 'large';
 
 export const cuts: readonly Cut[] = [
-  // What the machine does to both by itself.
+  // Control run, which shows the background noise of the machine.
   { name: 'nothing', counts: every, lost: [''] },
   { name: 'leader and a follower', counts: every, lost: ['L-A'] },
   { name: 'leader and the other follower', counts: [3], lost: ['L-B'] },
@@ -59,15 +62,15 @@ export const cuts: readonly Cut[] = [
   { name: 'a follower to the other one', counts: [3], lost: ['A>B'] },
   { name: 'the other follower to the first', counts: [3], lost: ['B>A'] },
   { name: 'leader isolated', counts: every, lost: ['L-*'] },
-  { name: 'leader isolated: it hears, and is not heard', counts: every, lost: ['L>*'] },
-  { name: 'leader isolated: it is heard, and does not hear', counts: every, lost: ['*>L'] },
+  { name: 'leader isolated: outbound only', counts: every, lost: ['L>*'] },
+  { name: 'leader isolated: inbound only', counts: every, lost: ['*>L'] },
   {
-    name: 'leader with one follower, apart from the others',
+    name: 'leader and one follower split from the others',
     counts: [5],
     lost: ['L-B L-C L-D A-B A-C A-D'],
   },
-  { name: 'chain, the leader in its middle', counts: [5], lost: [allBut('A-B B-L L-C C-D')] },
-  { name: 'chain, the leader at its end', counts: [5], lost: [allBut('L-A A-B B-C C-D')] },
+  { name: 'chain, leader in the middle', counts: [5], lost: [allBut('A-B B-L L-C C-D')] },
+  { name: 'chain, leader at one end', counts: [5], lost: [allBut('L-A A-B B-C C-D')] },
   { name: 'star around the leader', counts: [5], lost: [allBut('L-A L-B L-C L-D')] },
   { name: 'star around a follower', counts: [5], lost: [allBut('A-L A-B A-C A-D')] },
   {
@@ -78,7 +81,7 @@ export const cuts: readonly Cut[] = [
   { name: 'bridge: a follower joins two pairs', counts: [5], lost: ['L-C L-D A-C A-D'] },
   { name: 'flapping: leader and a follower', counts: every, lost: ['L-A', ''] },
   { name: 'flapping: all links of the leader', counts: every, lost: ['L-*', ''] },
-  { name: 'flapping: one pair after the other', counts: [3], lost: ['L-A', 'A-B', 'L-B'] },
+  { name: 'flapping: each pair in turn', counts: [3], lost: ['L-A', 'A-B', 'L-B'] },
   { name: 'large packets: leader and a follower', counts: every, lost: ['L-A'], packets },
   { name: 'large packets: all links of the leader', counts: every, lost: ['L-*'], packets },
 ];

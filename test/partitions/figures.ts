@@ -1,21 +1,23 @@
 import type { Look } from './observation.ts';
 import type { Word } from './systems.ts';
 
-/** What a cut did to a system. Moments count from its begin. */
+/**
+ * The effect of a partition on one system. Timestamps are relative to the start of the partition.
+ */
 export type Figures = {
-  /** Between writes that were acknowledged, while links were lost. */
+  /** Periods without an acknowledged write during the partition. */
   readonly gaps: readonly Gap[];
   readonly newLeaders: readonly Reign[];
   readonly terms: number;
-  /** From its end until all follow one leader for good; undefined: not in the time they had. */
+  /** Time from healing until all servers follow a stable leader, or undefined on timeout. */
   readonly recoveryMs: number | undefined;
 };
 export type Gap = { readonly atMs: number; readonly lengthMs: number };
 type Reign = { readonly atMs: number; readonly id: string; readonly term: number };
-/** Of a cut: its begin and its end. */
+/** The start and end of a partition. */
 export type Times = { readonly cutAtMs: number; readonly mendedAtMs: number };
 
-/** A busy machine has shorter gaps than this between its writes, cut or not. */
+/** Shorter gaps are ignored, because they also occur on a busy machine without a partition. */
 const gapMinMs = 500;
 
 export function gapsOf(acknowledgedAtMs: readonly number[], { cutAtMs, mendedAtMs }: Times): Gap[] {
@@ -43,7 +45,10 @@ export function reignsOf(
   };
 }
 
-/** Since when all servers have followed one leader, and held what was applied somewhere before. */
+/**
+ * Returns the time since which all servers have followed one leader and have had every entry
+ * applied before the partition healed. Returns undefined if they have not recovered.
+ */
 export function wholeSince(
   looks: readonly Look[],
   count: number,
@@ -53,13 +58,13 @@ export function wholeSince(
   const appliedIndex = highest(before.flatMap(({ words }) => words.map(word => word.appliedIndex)));
   const isWhole = ({ words }: Look): boolean =>
     leaderOf(words, count) !== undefined && words.every(word => word.appliedIndex >= appliedIndex);
-  // Who does not answer in time says nothing of the cluster.
+  // Ignore samples in which a server did not respond in time.
   const after = looks.slice(before.length).filter(({ words }) => words.length === count);
   const broken = after.findLastIndex(look => !isWhole(look));
   return broken === -1 ? after[0] && mendedAtMs : after[broken + 1]?.atMs;
 }
 
-/** Whom all servers follow. */
+/** Returns the leader if all servers agree on it. */
 export function leaderOf(words: readonly Word[], count: number): string | undefined {
   const [first] = words;
   const isAgreed = words.every(

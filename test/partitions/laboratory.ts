@@ -2,21 +2,21 @@ import { execFile } from 'node:child_process';
 import { promisify } from 'node:util';
 
 /*
- * Servers in network namespaces of their own, on one switch. Who stands at the switch reaches all
- * of them at all times: links are lost between servers only, and nobody is told of it.
+ * A virtual network with one namespace per server, joined by a bridge. Partitions silently drop
+ * packets between servers only: clients on the bridge always reach every server.
  */
 
 const run = promisify(execFile);
 
-/** Those that a link loses: every one, or only large ones, as where a tunnel is too narrow. */
+/** Which packets a blocked link drops: all, or only large ones as in an MTU black hole. */
 export type Packets = 'every' | 'large';
-/** What one server sends to another: `n0 n1`. */
+/** A directed link, written as sender and receiver: `n0 n1`. */
 export type Link = `${string} ${string}`;
 
 const subnet = '10.77.0';
 const largeBytes = 1400;
-// Only IP: a link that lost ARP as well would soon be reported to those who send over it. And before
-// `br_netfilter`, which passes over others' rules where containers have run on the machine.
+// Drop only IP packets: if ARP failed too, senders would get an error instead of silence. The chain
+// runs before `br_netfilter`, which can bypass later rules on hosts that have run containers.
 const rules = `table bridge cuts {
   set every { type ifname . ifname; }
   set large { type ifname . ifname; }
@@ -27,16 +27,18 @@ const rules = `table bridge cuts {
   }
 }`;
 
-/** Where a server is found by all others. */
+/** Returns the IP address of the server with the given index. */
 export const addressOf = (place: number): string => `${subnet}.${place + 2}`;
 
-/** What starts a program in the place of the server. */
+/** Returns the program and arguments that run `command` in a server's network namespace. */
 export const inNetworkOf = (id: string, command: readonly string[]): [string, string[]] => [
   'nsenter',
   [`--net=/run/netns/${id}`, ...command],
 ];
 
-/** Only on a machine of its own (`fixtures/apart`), for nothing here is taken down again. */
+/**
+ * Creates the bridge and namespaces. It never removes them, so call it only under `runIsolated`.
+ */
 export async function openLaboratory(ids: readonly string[]): Promise<void> {
   const lines = [
     'ip link add switch type bridge',
@@ -55,7 +57,7 @@ export async function openLaboratory(ids: readonly string[]): Promise<void> {
   await run('sh', ['-ec', lines.join('\n')]);
 }
 
-/** Loses other links than before, at once: none is whole for a moment that is to be lost. */
+/** Atomically changes the blocked links from `before` to `links`, so no packet slips through. */
 export async function lose(
   packets: Packets,
   before: readonly Link[],
@@ -78,7 +80,7 @@ export async function lose(
   if (changes.length > 0) await run('nft', [changes.join('; ')]);
 }
 
-/** Packets that have been lost so far, on all links. */
+/** Returns the number of packets dropped so far on all links. */
 export async function lostCount(): Promise<number> {
   const { stdout } = await run('nft', ['list', 'chain', 'bridge', 'cuts', 'links']);
   return [...stdout.matchAll(/packets (\d+)/g)].reduce((sum, [, count]) => sum + Number(count), 0);

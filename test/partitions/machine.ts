@@ -6,13 +6,13 @@ import { play } from './play.ts';
 import { startEtcd, startOurs } from './systems.ts';
 
 /*
- * What `run.ts` starts on a machine of its own: both systems, cut in the same way at the same time.
- * What the servers write, and what was measured, is left in the folder.
+ * Started by `run.ts` in isolated namespaces. Applies one partition scenario to both systems at the
+ * same time, and writes the server logs and metrics to the given directory.
  */
 
 const [, , name, count, seconds, folder = ''] = process.argv;
 const cut = cuts.find(one => one.name === name);
-if (cut === undefined) throw new Error(`there is no cut ${name}`);
+if (cut === undefined) throw new Error(`unknown partition scenario: ${name}`);
 const idsOf = (letter: string): string[] =>
   Array.from({ length: Number(count) }, (_, place) => `${letter}${place}`);
 const [ours, etcds] = [idsOf('n'), idsOf('e')];
@@ -23,6 +23,6 @@ const systems = [startOurs(ours, 0, folder), startEtcd(etcds, ours.length, folde
 const lengthMs = Number(seconds) * 1000;
 const figures = await Promise.all(systems.map(system => play(system, cut, lengthMs)));
 const hasLost = cut.lost.some(links => links !== '');
-if (hasLost && (await lostCount()) === 0) throw new Error(`${name}: no packet was lost`);
+if (hasLost && (await lostCount()) === 0) throw new Error(`${name}: the partition dropped no packets`);
 writeFileSync(join(folder, 'figures.json'), JSON.stringify(figures));
 process.exit();

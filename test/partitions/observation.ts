@@ -7,7 +7,7 @@ const lookEveryMs = 100;
 
 export type Look = { readonly atMs: number; readonly words: readonly Word[] };
 
-/** Writes to a system all the time, and looks at its servers. */
+/** Continuously writes to a system and samples the status of its servers. */
 export class Observation {
   readonly acknowledgedAtMs: number[] = [];
   readonly looks: Look[] = [];
@@ -15,12 +15,12 @@ export class Observation {
 
   constructor(system: System) {
     this.#system = system;
-    // As many as servers: where clients choose one, each of them is somebody's first choice.
+    // Start one client per server, so that every etcd server initially has a client.
     for (const client of system.ids.keys()) void this.#write(client);
     void this.#look();
   }
 
-  /** It goes on for as long as the machine on which it runs. */
+  /** Writes in a loop until the process exits. */
   async #write(client: number): Promise<never> {
     for (;;) {
       const signal = AbortSignal.timeout(writeDeadlineMs);

@@ -1,7 +1,7 @@
 import type { Cut } from './cuts.ts';
 import type { Figures } from './figures.ts';
 
-/** What a cut did to clusters of so many servers: to ours, and to etcd's. */
+/** The metrics of both systems for one scenario and cluster size. */
 export type Result = {
   readonly cut: Cut;
   readonly count: number;
@@ -10,11 +10,14 @@ export type Result = {
 };
 
 const head = [
-  ...['what is lost between', 'no write: gossip-raft', 'etcd'],
-  ...['new leaders, terms: gossip-raft', 'etcd', 'whole again after: gossip-raft', 'etcd'],
+  ...['blocked links', 'write downtime: gossip-raft', 'etcd'],
+  ...['new leaders, terms: gossip-raft', 'etcd', 'recovery time: gossip-raft', 'etcd'],
 ];
 
-/** `run` says how, where and when. There is a table for each size of the clusters. */
+/**
+ * Renders the Markdown report, one table per cluster size. `run` gives the command, machine and
+ * date.
+ */
 export function pageOf(results: readonly Result[], run: string, seconds: string): string {
   const counts = [...new Set(results.map(({ count }) => count))];
   const tables = counts.map(count => {
@@ -40,11 +43,13 @@ export const cellsOf = ({ cut, ours, etcds }: Result): string[] => [
   ...[ours, etcds].map(silenceOf),
   ...[ours, etcds].map(({ newLeaders, terms }) => `${newLeaders.length}, ${terms}`),
   ...[ours, etcds].map(({ recoveryMs }) =>
-    recoveryMs === undefined ? 'not in a minute' : secondsOf(recoveryMs),
+    recoveryMs === undefined ? 'over 60 s' : secondsOf(recoveryMs),
   ),
 ];
 
-/** `4.1 s (1.9 s)`: all gaps, and the longest one where there were several. */
+/**
+ * Formats the total write downtime, with the longest gap if there were several: `4.1 s (1.9 s)`.
+ */
 function silenceOf({ gaps }: Figures): string {
   const lengths = gaps.map(({ lengthMs }) => lengthMs);
   const all = secondsOf(lengths.reduce((sum, lengthMs) => sum + lengthMs, 0));

@@ -10,17 +10,17 @@ const startMaxMs = 180_000;
 const turnMs = 2000;
 /** Less than an election timeout. */
 const beforeMs = 700;
-/** Well for so long is well for good. */
+/** A cluster counts as stable after being healthy for this long. */
 const calmMs = 3000;
 const recoveryMaxMs = 60_000;
 
-/** Cuts a cluster that has just been started, under writes, and mends it again. */
+/** Partitions a freshly started cluster under write load, heals it, and returns the metrics. */
 export async function play(system: System, cut: Cut, lengthMs: number): Promise<Figures> {
   const count = system.ids.length;
   const { looks, acknowledgedAtMs } = new Observation(system);
-  // Whoever has a gap before the cut would have it during the cut as well.
+  // Wait for steady writes first, so that startup delays are not attributed to the partition.
   const leader = await until(
-    'a leader of all, and writes without a gap',
+    'an agreed leader and steady writes',
     () => {
       const now = performance.now();
       const calm = { cutAtMs: now - calmMs, mendedAtMs: now };
@@ -35,7 +35,7 @@ export async function play(system: System, cut: Cut, lengthMs: number): Promise<
     const sinceMs = wholeSince(looks, count, times.mendedAtMs);
     return sinceMs !== undefined && performance.now() > sinceMs + calmMs;
   };
-  await until('a whole cluster', isWhole, recoveryMaxMs).catch(() => undefined);
+  await until('the cluster to recover', isWhole, recoveryMaxMs).catch(() => undefined);
   const sinceMs = wholeSince(looks, count, times.mendedAtMs);
   return {
     gaps: gapsOf(acknowledgedAtMs, times),
@@ -44,7 +44,9 @@ export async function play(system: System, cut: Cut, lengthMs: number): Promise<
   };
 }
 
-/** The first of the servers leads. All links are whole again in the end. */
+/**
+ * Blocks the scenario's links for `lengthMs` and then restores them. `servers[0]` is the leader.
+ */
 async function loseLinks(servers: readonly string[], cut: Cut, lengthMs: number): Promise<Times> {
   let lost: readonly Link[] = [];
   const change = async (text: string): Promise<void> => {

@@ -9,10 +9,10 @@ import type { Figures } from './figures.ts';
 import { cellsOf, pageOf, type Result } from './page.ts';
 
 /*
- * `npm run --silent cuts > docs/benchmarks/cuts.md`: real clusters of this program and of etcd,
- * whose servers lose each other in the same ways, as a page for people. `-- --servers 3`,
- * `-- --seconds 10`, `-- --only chain` do less of it, `-- --at-once 2` does it sooner where the
- * machine has nothing else to do. What the servers wrote is left in `results/cuts`.
+ * `npm run --silent cuts > docs/benchmarks/cuts.md`: applies the same network partitions to real
+ * Gossip-Raft and etcd clusters and prints a Markdown report. `-- --servers 3`, `-- --seconds 10`
+ * and `-- --only chain` shorten the run. `-- --at-once 2` runs scenarios in parallel, which needs
+ * an idle machine. Server logs are kept in `results/cuts`.
  */
 
 const { values } = parseArgs({
@@ -25,7 +25,7 @@ const { values } = parseArgs({
 });
 const { servers, seconds, only, 'at-once': atOnce } = values;
 
-/** Undefined: no cluster came so far as to be cut, or it could not be looked at. */
+/** Runs one scenario in isolated namespaces. Returns undefined if it could not be measured. */
 async function play(cut: Cut, count: number): Promise<Result | undefined> {
   const folder = join('results', 'cuts', `${count} ${cut.name}`.replaceAll(/\W+/g, '-'));
   const program = [process.execPath, join('dist', 'test', 'cuts', 'machine.js')];
@@ -58,13 +58,13 @@ async function playAll(): Promise<readonly Result[]> {
   return results.filter(result => result !== undefined);
 }
 
-/** Why nothing can be measured. */
+/** Returns an error message if an option is invalid or a prerequisite is missing. */
 async function findProblem(): Promise<string | undefined> {
-  if (plans.length === 0) return `no cut of ${servers ?? '3 or 5'} servers is called "${only}"`;
+  if (plans.length === 0) return `no scenario for ${servers ?? '3 or 5'} servers matches "${only}"`;
   if (!(Number(seconds) > 0)) return `--seconds ${seconds}: expected a number above 0`;
-  if (!(Number(atOnce) >= 1)) return `--at-once ${atOnce}: expected a number from 1 on`;
+  if (!(Number(atOnce) >= 1)) return `--at-once ${atOnce}: expected a number of at least 1`;
   const problem = await problemApart(['etcd', 'ip', 'nft', 'nsenter']);
-  return problem && `no network can be made here, which takes Linux and root: ${problem}`;
+  return problem && `cannot create the test network (requires root on Linux): ${problem}`;
 }
 
 const problem = await findProblem();

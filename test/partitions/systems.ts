@@ -7,33 +7,35 @@ import { etcdFlags, etcdStatus } from '../fixtures/etcd.ts';
 import type { ClusterBody } from '../fixtures/test-cluster.ts';
 import { addressOf, inNetworkOf } from './laboratory.ts';
 
-/** What a server says of itself. */
+/** The Raft status that a server reports. */
 export type Word = {
   readonly id: string;
   readonly term: number;
-  /** Whom it follows, as the servers of its kind call each other. */
+  /** The leader known to this server, in the system's own ID format. */
   readonly leader: string | undefined;
   readonly isLeader: boolean;
   readonly appliedIndex: number;
 };
 
-/** One of those that are compared: servers, each at its place of the laboratory. */
+/** A cluster under test, running in the virtual network. */
 export type System = {
   readonly ids: readonly string[];
-  /** What the servers that answer say. */
+  /** Returns the status of each server that responds. */
   words(): Promise<readonly Word[]>;
-  /** Whether a write of that client was acknowledged before it gave up. */
+  /**
+   * Sends one write for a client, and returns whether it was acknowledged before `signal` aborted.
+   */
   put(client: number, signal: AbortSignal): Promise<boolean>;
 };
 
-/** Where a server hears the others. */
+/** The port on which servers listen for their peers. */
 export const serverPort = 5000;
 
-/** One more than a packet takes: some cuts lose the large ones. */
+/** Larger than one packet, so that writes are affected when only large packets are dropped. */
 const value = 'x'.repeat(2000);
 const clientUrl = 'http://127.0.0.1:8000';
 
-/** This program. Its client server reaches all servers, at all times. */
+/** Starts a Gossip-Raft cluster. Its gateway can always reach all servers. */
 export function startOurs(
   ids: readonly string[],
   firstPlace: number,
@@ -73,7 +75,7 @@ export function startOurs(
   };
 }
 
-/** Its clients ask one server after the other. */
+/** Starts an etcd cluster. A client moves to the next server after a failed write. */
 export function startEtcd(ids: readonly string[], firstPlace: number, logs: string): System {
   const folder = mkdtempSync(join(tmpdir(), 'cuts-'));
   const servers = ids.map((_, place) => {
@@ -82,7 +84,8 @@ export function startEtcd(ids: readonly string[], firstPlace: number, logs: stri
   });
   for (const [place, id] of ids.entries()) {
     const flags = etcdFlags(place, servers, join(folder, id));
-    // What newer versions do by themselves: who was cut off disturbs nobody when it comes back.
+    // Pre-vote is the default in newer versions. It keeps a rejoining server from causing an
+    // election.
     start(inNetworkOf(id, ['etcd', ...flags, '--pre-vote']), join(logs, id));
   }
   const asked = new Map<number, number>();
@@ -114,7 +117,7 @@ export function startEtcd(ids: readonly string[], firstPlace: number, logs: stri
   };
 }
 
-/** It ends with the machine on which it runs. */
+/** Spawns a process that runs until the enclosing PID namespace exits. */
 function start([program, words]: readonly [string, readonly string[]], log: string): void {
   const output = openSync(`${log}.log`, 'w');
   spawn(program, words, { stdio: ['ignore', output, output] });

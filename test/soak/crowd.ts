@@ -1,32 +1,37 @@
 import { connect, type Socket } from 'node:net';
 import { parentPort, workerData } from 'node:worker_threads';
 
-/* Many HTTP clients in a thread of their own, over bare sockets: what sends must not be what breaks. */
+/*
+ * An HTTP load generator. It runs in a worker thread and uses raw sockets, so that it is not the
+ * bottleneck.
+ */
 
 export type Order = {
   readonly port: number;
   readonly bodyBytes: number;
   readonly seconds: number;
-  /** Requests a second, whatever comes of them; undefined: each client sends in turn. */
+  /**
+   * Requests per second (open loop). If undefined, each client sends as soon as it has a response.
+   */
   readonly rate: number | undefined;
-  /** Each has one request under way at a time. */
+  /** Maximum number of connections. Each has at most one request in flight. */
   readonly clientsMax: number;
 };
 export type Tally = {
   readonly seconds: number;
   readonly sent: number;
-  /** Requests that were due when every client was busy. */
+  /** Requests skipped because all clients were busy. */
   readonly unsent: number;
-  /** By status, and by the code of the problem. */
+  /** Response counts by HTTP status and error code. */
   readonly answers: Readonly<Record<string, number>>;
-  /** From the first byte that was sent to the last that came: how many took so many ms. */
+  /** Latency histograms with one bucket per millisecond. */
   readonly tookMs: Readonly<Record<Kind, Uint32Array>>;
 };
-/** Connecting takes a part of the time of a client's first request. */
-export type Kind = 'accepted' | 'accepted at first' | 'other answers';
+/** A client's first request is counted separately because it includes the time to connect. */
+export type Kind = 'accepted' | 'accepted, new connection' | 'failed';
 
 const longestMs = 120_000;
-/** Nobody waits longer for an answer: that is a failure, too. */
+/** A request without a response after this time counts as failed. */
 const patienceMs = 60_000;
 const turnMs = 2;
 
@@ -45,7 +50,7 @@ class Client {
     this.#socket.on('error', () => undefined);
     this.#socket.on('close', () => {
       this.isOver = true;
-      this.#answered('hung up');
+      this.#answered('connection closed');
     });
   }
 
@@ -98,8 +103,8 @@ function run(order: Order, tell: (tally: Tally) => void): void {
   const answers: Record<string, number> = {};
   const times: Tally['tookMs'] = {
     accepted: new Uint32Array(longestMs),
-    'accepted at first': new Uint32Array(longestMs),
-    'other answers': new Uint32Array(longestMs),
+    'accepted, new connection': new Uint32Array(longestMs),
+    'failed': new Uint32Array(longestMs),
   };
   const clients = new Set<Client>();
   const idle: Client[] = [];
@@ -109,8 +114,8 @@ function run(order: Order, tell: (tally: Tally) => void): void {
   const done = (client: Client, answer: string, tookMs: number): void => {
     answers[answer] = (answers[answer] ?? 0) + 1;
     const place = Math.min(longestMs - 1, Math.ceil(tookMs));
-    const kind = client.answers === 1 ? 'accepted at first' : 'accepted';
-    const among = times[answer === '200' ? kind : 'other answers'];
+    const kind = client.answers === 1 ? 'accepted, new connection' : 'accepted';
+    const among = times[answer === '200' ? kind : 'failed'];
     among[place] = (among[place] ?? 0) + 1;
     if (client.isOver) clients.delete(client);
     else idle.push(client);

@@ -2,7 +2,9 @@ import { runJobTrial } from '../fixtures/job-trial.ts';
 import { Owner } from '../fixtures/owner.ts';
 import { TestCluster } from '../fixtures/test-cluster.ts';
 
-/* `npm run soak:jobs -- 25000 30 5`: so many jobs, workers, and deaths of the leader. */
+/*
+ * `npm run soak:jobs -- 25000 30 5`: runs 25,000 jobs on 30 workers and kills the leader 5 times.
+ */
 
 const [jobs = 25_000, workers = 30, kills = 5] = process.argv.slice(2).map(Number);
 const owner = new Owner();

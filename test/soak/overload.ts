@@ -7,17 +7,17 @@ import { TestCluster } from '../fixtures/test-cluster.ts';
 import type { Order, Tally } from './crowd.ts';
 
 /*
- * `npm run soak:overload -- 120 10`: what three servers and a client server can do with small and
- * with large bodies, and then for so many seconds so many times as much, whatever comes of it.
+ * `npm run soak:overload -- 120 10`: measures the capacity of three servers and a gateway for small
+ * and large bodies, then offers 10 times that rate for 120 seconds to test backpressure.
  */
 
 const seconds = Number(process.argv[2] ?? 120);
 const factor = Number(process.argv[3] ?? 10);
 const sizes = (process.argv[4] ?? '256,100000').split(',').map(Number);
 const capacityClients = 64;
-/** Fewer than a client server takes: some are left for whoever looks how it is. */
+/** Below the gateway's connection limit, to leave room for health checks. */
 const clientsMax = 4000;
-/** That many puts in a row, each so quick: all is as it was. */
+/** The cluster has recovered after this many consecutive puts within this latency. */
 const calm = { puts: 20, mostMs: 250 };
 
 async function send(order: Order): Promise<Tally> {
@@ -38,7 +38,7 @@ function quantile(times: Uint32Array, share: number): number {
 const timesText = (times: Uint32Array): string =>
   [0.5, 0.99, 1].map(share => quantile(times, share)).join(', ');
 
-/** Once a second: what the processes take, and how long those who look after them wait. */
+/** Prints process memory and health endpoint latency once per second. */
 async function observe(cluster: TestCluster, signal: AbortSignal): Promise<void> {
   for (let second = 1; !signal.aborted; second += 1) {
     const pages = ['/livez', '/readyz', '/v1/cluster'].map(async path => {
@@ -56,7 +56,7 @@ async function observe(cluster: TestCluster, signal: AbortSignal): Promise<void>
   }
 }
 
-/** Milliseconds until puts are quick again, and stay so. */
+/** Returns the time until put latency is consistently low again, in milliseconds. */
 async function recovery(cluster: TestCluster): Promise<number> {
   const startedAtMs = performance.now();
   let calmSinceMs = startedAtMs;
@@ -75,12 +75,12 @@ async function recovery(cluster: TestCluster): Promise<number> {
 
 async function overload(cluster: TestCluster, bodyBytes: number): Promise<void> {
   const order = { port: cluster.clientPort, bodyBytes, clientsMax: capacityClients };
-  // The first ones only warm it up.
+  // Warm-up.
   await send({ ...order, seconds: 10, rate: undefined });
   const alone = await send({ ...order, seconds: 10, rate: undefined });
   const capacity = (alone.answers['200'] ?? 0) / alone.seconds;
   console.log(
-    `${bodyBytes} bytes: ${capacity.toFixed(0)} a second; ms: ${timesText(alone.tookMs.accepted)}`,
+    `${bodyBytes} bytes: ${capacity.toFixed(0)} per second; ms: ${timesText(alone.tookMs.accepted)}`,
   );
   const over = new AbortController();
   const observed = observe(cluster, over.signal);
@@ -91,12 +91,12 @@ async function overload(cluster: TestCluster, bodyBytes: number): Promise<void> 
   const goodput = (tally.answers['200'] ?? 0) / seconds;
   console.log(
     [
-      `  ${tally.sent} sent, ${tally.unsent} without a free client: ${JSON.stringify(tally.answers)}`,
-      `  accepted ${goodput.toFixed(0)} a second, ${((100 * goodput) / capacity).toFixed(0)} %`,
+      `  ${tally.sent} sent, ${tally.unsent} skipped (all clients busy): ${JSON.stringify(tally.answers)}`,
+      `  accepted ${goodput.toFixed(0)} per second, ${((100 * goodput) / capacity).toFixed(0)} % of capacity`,
       ...Object.entries(tally.tookMs).map(
-        ([kind, times]) => `  ${kind}: ${timesText(times)} ms (median, p99, most)`,
+        ([kind, times]) => `  ${kind}: ${timesText(times)} ms (median, p99, max)`,
       ),
-      `  normal again after ${recoveryMs.toFixed(0)} ms`,
+      `  recovered after ${recoveryMs.toFixed(0)} ms`,
     ].join('\n'),
   );
 }

@@ -7,10 +7,9 @@ import { Owner } from '../fixtures/owner.ts';
 import { TestCluster } from '../fixtures/test-cluster.ts';
 
 /*
- * `npm run soak -- 15`: three servers and a client server under moderate load for so many minutes,
- * and what each of them takes of the memory. A server must not grow by more than a tenth after the
- * first third of the time. Before that, so many batches are put that whatever is bounded by a count
- * (the batches that are remembered by their ids, the newest part of the log) has reached its bound.
+ * `npm run soak -- 15`: runs three servers and a gateway under moderate load for 15 minutes and
+ * tracks their memory. It fails if a server grows by more than 10 % after the first third of the
+ * run. A warm-up first fills the bounded structures (recent batch IDs and the in-memory log tail).
  */
 
 const minutes = Number(process.argv[2] ?? 15);
@@ -28,7 +27,7 @@ let count = 0;
 let failures = 0;
 let underWay = 0;
 
-/** Two of five post objects, two of five set keys (some for a while), one reads. */
+/** Sends one request: 40 % journal appends, 40 % key writes (some with a TTL) and 20 % reads. */
 async function operate(cluster: TestCluster): Promise<number> {
   count += 1;
   const place = count % 5;
@@ -61,7 +60,7 @@ async function warmUp(cluster: TestCluster): Promise<void> {
   client.close();
 }
 
-/** Starts what is due; what the cluster does not keep up with is not made up for. */
+/** Sends requests at a fixed rate, skipping those that would exceed the in-flight limit. */
 function load(cluster: TestCluster): NodeJS.Timeout {
   return setInterval(() => {
     const due = (operationsPerSecond * batchMs) / 1000;
@@ -99,7 +98,7 @@ clearInterval(running);
 await owner.end();
 
 for (const [id, sizes] of samples) {
-  // Medians of some samples: what is resident goes up and down with the garbage collector.
+  // Use medians, because resident memory fluctuates with garbage collection.
   const third = Math.floor(sizes.length / 3);
   const early = median(sizes.slice(third, third + 6));
   const late = median(sizes.slice(-6));

@@ -11,8 +11,8 @@ import { type Figures, line, loads, objectBytes, perZone, zones } from './plan.t
 import { openDoor, Way } from './way.ts';
 
 /*
- * What `run.ts` starts on a machine of its own: servers in three zones. What one sends to another
- * zone passes through a door there, which makes it wait and counts it.
+ * Started by `run.ts` in isolated namespaces. Runs servers in three zones and routes cross-zone
+ * traffic through proxies that delay, throttle and count it.
  */
 
 const [, , depthMax, folder = ''] = process.argv;
@@ -23,7 +23,7 @@ const ways: ReadonlyMap<string, Way> = new Map(
 );
 const wayOf = (from: string, to: string): Way => ways.get(`${zoneOf(from)} ${zoneOf(to)}`) as Way;
 
-/** Where whoever is there finds the servers of other zones, though they know nothing of it. */
+/** Transparently redirects a server's cross-zone connections to the proxies, using DNAT. */
 function divert(from: string, firstPort: number): void {
   const rules = ids.flatMap((to, place) => {
     if (zoneOf(from) === zoneOf(to)) return [];
@@ -46,7 +46,7 @@ const system = startOurs(ids, 0, folder, { limits });
 
 let words: readonly Word[] = [];
 const leaderOf = (): string | undefined => words.find(({ isLeader }) => isLeader)?.id;
-await until('all follow one leader', async () => {
+await until('all servers to follow one leader', async () => {
   words = await system.words().catch(() => []);
   const isOne = words.every(({ leader }) => leader === leaderOf());
   return words.length === ids.length && leaderOf() !== undefined && isOne;
@@ -71,9 +71,9 @@ async function measure(load: HttpLoad): Promise<Figures> {
   };
 }
 
-// Followers look for better sources, and change them seldom.
+// Give the followers time to settle on their sync sources, which they change only rarely.
 await measure(loads.warmUp);
-if (crossed() === 0) throw new Error('nothing has passed through the doors between the zones');
+if (crossed() === 0) throw new Error('no traffic passed through the cross-zone proxies');
 const figures = { steady: await measure(loads.steady), most: await measure(loads.most) };
 writeFileSync(join(folder, 'figures.json'), JSON.stringify(figures));
 process.exit();

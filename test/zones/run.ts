@@ -6,13 +6,13 @@ import { problemApart, runApart } from '../fixtures/apart.ts';
 import { type Figures, line, objectBytes, perZone } from './plan.ts';
 
 /*
- * `npm run --silent bench -- zones > docs/benchmarks/zones.md`: what goes over slow lines between
- * three zones, when followers pull from each other, and when all pull from the leader.
+ * `npm run --silent bench -- zones > docs/benchmarks/zones.md`: measures the traffic on slow links
+ * between three zones, when followers pull from each other and when all pull from the leader.
  */
 
 const ways = [
-  { name: 'from whoever is near', depthMax: 3 },
-  { name: 'all from the leader (`limits.pullDepthMax` 1)', depthMax: 1 },
+  { name: 'nearest server', depthMax: 3 },
+  { name: 'leader only (`limits.pullDepthMax` 1)', depthMax: 1 },
 ];
 
 type Played = { readonly name: string; readonly steady: Figures; readonly most: Figures };
@@ -20,7 +20,7 @@ type Played = { readonly name: string; readonly steady: Figures; readonly most: 
 export async function benchZones(): Promise<void> {
   const problem = await problemApart(['ip', 'nft', 'nsenter', 'h2load']);
   if (problem !== undefined) {
-    throw new StartupError(`no network can be made here, which takes Linux and root: ${problem}`);
+    throw new StartupError(`cannot create the test network (requires root on Linux): ${problem}`);
   }
   const all: Played[] = [];
   for (const { name, depthMax } of ways) {
@@ -36,8 +36,8 @@ export async function benchZones(): Promise<void> {
 }
 
 const head = [
-  ...['followers pull', 'copies between zones', 'out of the zone of the leader'],
-  ...['median, ms', '99 %, ms', 'most puts a second'],
+  ...['sync source', 'cross-zone copies', "copies leaving the leader's zone"],
+  ...['median, ms', '99 %, ms', 'max puts/s'],
 ];
 
 function pageOf(all: readonly Played[]): string {

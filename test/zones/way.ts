@@ -1,13 +1,13 @@
 import { connect, createServer, type Server, type Socket } from 'node:net';
 
-/** What lies between two zones, in one direction. */
+/** The one-way delay and bandwidth of a link between two zones. */
 export type Line = { readonly delayMs: number; readonly bytesPerMs: number };
 
 type Piece = { readonly bytes: Buffer; readonly to: Socket; readonly dueMs: number };
 
 /**
- * One direction between two zones, shared by all connections that take it: bytes leave one after
- * the other as fast as the line allows, and arrive after its delay. They are counted.
+ * Simulates one direction of a link between two zones, shared by all its connections. Bytes are
+ * sent in order at the link's bandwidth, arrive after its delay, and are counted.
  */
 export class Way {
   byteCount = 0;
@@ -46,7 +46,7 @@ export class Way {
   }
 }
 
-/** A door at which connections to a server begin that stands in another zone. */
+/** Starts a TCP proxy that forwards to a server in another zone over the simulated links. */
 export function openDoor(
   port: number,
   server: { readonly host: string; readonly port: number },
