@@ -2,17 +2,17 @@ import type { LogIndex, NodeId, Position, Term } from '../common/types.ts';
 import type { Config, Entry, PersistentState, Remembered } from '../consensus/state/types.ts';
 
 /**
- * The log of one server.
+ * Storage for one server's Raft log.
  *
- * Contract, checked by one conformance suite for every implementation (`compact` apart: the files
- * let go of whole files, the memory of entries):
- * - `append` and `truncate` are synchronous, in memory, and order everything after them.
- * - `reset` is a truncation of everything, after which the log goes on behind another base.
- * - What was appended is readable at once, and durable when `persisted` is told for its index and
- *   generation; `persisted` is never told for entries that were truncated meanwhile.
- * - After a crash the log is a prefix of what was appended, at least up to the last `persisted`;
- *   a truncation is never undone once an entry that was appended after it is durable.
- * - A failed write or fsync is told once by `failed`; nothing is acknowledged after it.
+ * One conformance suite checks this contract for every implementation. Compaction is excluded,
+ * because the disk store removes entire segments and the memory store removes single entries.
+ * - `append` and `truncate` take effect in memory synchronously and are ordered before later calls.
+ * - `reset` removes all entries, after which the log continues from a new base.
+ * - An appended entry is readable immediately, and durable once `persisted` is called with its
+ * index and generation. `persisted` is never called for entries that were truncated meanwhile.
+ * - After a crash, the log is a prefix of the appended entries that reaches at least the last
+ * `persisted` index. A truncation is never undone once an entry appended after it is durable.
+ * - A failed write or fsync calls `failed` once, and nothing is acknowledged afterwards.
  */
 export type LogStore = {
   readonly firstIndex: LogIndex;
@@ -24,38 +24,38 @@ export type LogStore = {
   /** Removes all entries; the next one follows `base`, which is in a durable snapshot. */
   reset(base: Position, logGeneration: number): void;
   /**
-   * Entries from `fromIndex` on, at most `throughIndex`, in order and without gap: no more than fit
-   * into `maxBytes`, but at least one when there is one. Fewer than fit, where a file ends.
+   * Reads consecutive entries from `fromIndex`, up to `throughIndex` and `maxBytes`. Returns at
+   * least one entry if any exists, and may stop early at a segment boundary.
    */
   read(range: {
     readonly fromIndex: LogIndex;
     readonly throughIndex: LogIndex;
     readonly maxBytes: number;
   }): Promise<readonly Entry[]>;
-  /** Waits for what is on its way to the disk, and gives the files back. Idempotent. */
+  /** Waits for in-flight writes and closes the files. Idempotent. */
   close(): Promise<void>;
 };
 
-/** How a store tells its host what has become of the disk. */
+/** Callbacks through which a log store reports write completion or failure. */
 export type LogStoreListener = {
   persisted(logGeneration: number, index: LogIndex): void;
   failed(error: Error): void;
 };
 
-/** The small facts that must be durable before a message tells of them. */
+/** Raft's persistent state other than the log. It must be durable before a message reveals it. */
 export type DurableFacts = Remembered & {
   readonly term: Term;
   readonly vote: NodeId | undefined;
   readonly config: Config | undefined;
 };
 
-/** Keeps the small facts. Writes are synchronous: durable when they return. */
+/** Stores the hard state. Writes are synchronous and durable when they return. */
 export type MetadataStore = DurableFacts & {
   persistVote(term: Term, vote: NodeId | undefined): void;
   persistConfig(config: Config): void;
-  /** Changes the named ones together, and leaves the others as they are. */
+  /** Atomically updates the given fields. */
   update(patch: Partial<DurableFacts>): void;
 };
 
-/** How much of the log a store hands to the core at start. */
+/** The log summary that a store passes to the consensus core at startup. */
 export type RecoveredLog = PersistentState['log'];

@@ -9,31 +9,31 @@ import type { LogStoreListener, RecoveredLog } from './log-store.ts';
 import { openDataDirectory } from './metadata/data-directory.ts';
 import type { Metadata } from './metadata/metadata.ts';
 
-/** The newest sound snapshot, and the paths of newer ones that are damaged. */
+/** The newest valid snapshot, and the paths of any newer corrupt ones. */
 type LoadedSnapshot = SnapshotMark & { readonly damaged: readonly string[] };
 
 export type ServerStorage<Loaded extends LoadedSnapshot = LoadedSnapshot> = OpenedLog & {
   readonly metadata: Metadata;
   readonly space: DiskSpace;
   readonly archive: JournalArchive;
-  /** What the newest snapshot holds. */
+  /** The contents of the newest snapshot. */
   readonly loaded: Loaded;
-  /** The directory held nothing before. */
+  /** Whether the directory had no server state before this start. */
   readonly isNew: boolean;
   close(): Promise<void>;
 };
 
-/** Opens everything that a server keeps on its disk. Throws a StartupError with one sentence. */
+/** Opens a server's metadata, snapshot, archive and log. Throws a StartupError on any failure. */
 export async function openServerStorage<Loaded extends LoadedSnapshot>(options: {
   readonly dataDirectory: string;
   readonly clusterName: string;
   readonly nodeId: string;
   readonly tailMaxBytes: number;
   readonly listener: LogStoreListener;
-  /** Reads the newest snapshot, once the directory is ours: the log may begin behind it. */
+  /** Loads the newest snapshot. Called after locking the directory and before opening the log. */
   readonly load: (directory: string) => Promise<Loaded>;
   readonly segmentMaxBytes: number;
-  /** Kept free for what must not fail when the disk is full. */
+  /** Disk space set aside for in-flight writes when the disk is full. */
   readonly reserveBytes: number;
   readonly fileSystem?: FileSystem;
 }): Promise<ServerStorage<Loaded>> {
@@ -50,7 +50,8 @@ export async function openServerStorage<Loaded extends LoadedSnapshot>(options: 
     );
     const open = async () => {
       const loaded = await options.load(path);
-      // The reserve is not for what can wait: the log keeps what finds no room in the archive.
+      // The archive does not use the reserve: entries that cannot be archived simply stay in the
+      // log.
       const archive = await JournalArchive.open(disk, path, directory.metadata);
       const opened = await WriteAheadLog.open({
         directory: path,
@@ -64,7 +65,7 @@ export async function openServerStorage<Loaded extends LoadedSnapshot>(options: 
         snapshot: loaded,
       });
       demandNewest(directory.metadata, opened.recovered, path);
-      // Nobody shall fetch a damaged one, nor shall it count as newer than the next.
+      // Quarantine corrupt snapshots, so that they are neither served nor preferred over a new one.
       const damaged = loaded.damaged.map(one => ({ path: one, isCopied: false }));
       if (damaged.length > 0) await setAside(fileSystem, path, damaged);
       return { loaded, archive, ...opened };
@@ -85,18 +86,18 @@ export async function openServerStorage<Loaded extends LoadedSnapshot>(options: 
   }
 }
 
-/** A term is in the metadata before an entry of it is in the log: an older copy has lost votes. */
+/**
+ * A term is persisted before any entry of that term, so a lower term means that votes were lost.
+ */
 function demandNewest({ term }: Metadata, { runs }: RecoveredLog, path: string): void {
   const last = runs.at(-1)?.term ?? 0;
   if (last <= term) return;
   throw new StartupError(
-    `${path}/metadata.json is older than the log beside it (term ${term}, and the log has ` +
-      `entries of term ${last}): with it this server could vote twice; put the newest file back, ` +
-      'or replace this server by one with an empty data directory (member replace)',
+    `${path}/metadata.json is older than the log (term ${term}, but the log has entries of ` + `term ${last}), so this server could vote twice; restore the latest file, or replace ` + 'this server with one that has an empty data directory (member replace)',
   );
 }
 
-/** Can the others elect a leader without this server? Then they hold all that was committed. */
+/** Returns true if the other voters form a majority and can elect a leader without this server. */
 function canOthersGoOn({ config, directoryId }: Metadata): boolean {
   const voters = config?.members.filter(({ isVoter }) => isVoter) ?? [];
   const others = voters.filter(voter => voter.directoryId !== directoryId);
@@ -107,7 +108,7 @@ function asStartupError(error: unknown, path: string): StartupError {
   if (error instanceof StartupError) return error;
   const reason = error instanceof Error ? error.message : String(error);
   return new StartupError(
-    `the data directory ${path} cannot be opened: ${reason}; mend the disk or its permissions`,
+    `the data directory ${path} cannot be opened: ${reason}; check the disk and its permissions`,
     { cause: error },
   );
 }

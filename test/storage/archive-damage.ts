@@ -8,7 +8,7 @@ import { PowerLoss, SimulatedDisk } from './simulated-disk.ts';
 
 const directory = '/data';
 
-/** Batches of two objects each, from the given one on, at every other log entry. */
+/** Builds batches of two journal entries each, at every second log index. */
 export const batches = (firstSeq: number, count: number, size = 20): ArchivedBatch[] =>
   Array.from({ length: count }, (_, place) => {
     const seq = firstSeq + 2 * place;
@@ -18,7 +18,7 @@ export const batches = (firstSeq: number, count: number, size = 20): ArchivedBat
 export async function* inOrder(items: readonly ArchivedBatch[]): AsyncGenerator<ArchivedBatch> {
   yield* items;
 }
-/** With what it should hold kept in the metadata beside it. */
+/** Opens an archive whose manifest is persisted in the metadata. */
 export const openArchive = (disk: SimulatedDisk): Promise<JournalArchive> =>
   JournalArchive.open(disk, directory, openMetadata(disk));
 
@@ -26,7 +26,7 @@ const fileBatches = 4;
 const fileCount = 4;
 const perFile = 2 * fileBatches;
 const lastSeq = fileCount * perFile;
-/** The batch that holds the object, and all behind it. */
+/** Returns the batch containing `seq` and all later batches. */
 const expectedFrom = (seq: number): ArchivedBatch[] =>
   batches(1, lastSeq / 2).filter(({ firstSeq, count }) => firstSeq + count > seq);
 
@@ -40,15 +40,15 @@ export async function filledArchive(disk: SimulatedDisk): Promise<JournalArchive
 }
 
 /**
- * Damages the files one by one in every way. A reader gets the right objects or an error, from any
- * place on; the archive knows what it lacks; and what it lacks can be put back.
+ * Corrupts each file in many ways. A read from any position must return correct entries or fail,
+ * and the archive must identify the missing range and accept its repair.
  */
 export async function checkArchiveDamage(): Promise<string[]> {
   const whole = new SimulatedDisk();
   await filledArchive(whole);
   const violations: string[] = [];
   for (const path of whole.paths().filter(one => one.endsWith('.jrn'))) {
-    // Steps of 41 bytes: one of the cuts falls between two frames.
+    // With a step of 41 bytes, one truncation falls exactly between two frames.
     for (const { what, content } of damagesOf(whole.content(path), 37, 41)) {
       const disk = whole.afterKill();
       if (content === undefined) disk.remove(path);
@@ -68,7 +68,7 @@ async function judge(disk: SimulatedDisk): Promise<string | undefined> {
   }
   const { firstSeq, lastSeq: last, throughIndex, missing } = archive;
   if (firstSeq !== 1 || last !== lastSeq || throughIndex !== fileCount * 20) {
-    return `it holds ${firstSeq} to ${last}, through entry ${throughIndex}`;
+    return `unexpected range ${firstSeq} to ${last}, through log index ${throughIndex}`;
   }
   for (const gap of missing) {
     const lacking = (lacked: ArchivedBatch): boolean =>
@@ -76,9 +76,9 @@ async function judge(disk: SimulatedDisk): Promise<string | undefined> {
     await archive.fill(gap, inOrder(expectedFrom(1).filter(lacking)));
   }
   for (const healed of [archive, await openArchive(disk)]) {
-    if (healed.missing.length > 0 || healed.damagedFiles.length > 0) return 'it is not healed';
+    if (healed.missing.length > 0 || healed.damagedFiles.length > 0) return 'the repair left gaps';
     const text = await judgeReading(healed, 1, true);
-    if (text !== undefined) return `healed, ${text}`;
+    if (text !== undefined) return `after repair: ${text}`;
   }
   return undefined;
 }
@@ -98,10 +98,10 @@ async function judgeReading(
   }
   if (error !== undefined && (isWhole || !(error instanceof DamagedFile))) return error.message;
   const isPrefix = found.every((batch, place) => isSame(batch, expected[place]));
-  if (!isPrefix) return `other objects from ${seq} on`;
+  if (!isPrefix) return `a read from ${seq} returned wrong entries`;
   const isShort = found.length < expected.length;
   return isShort && error === undefined
-    ? `fewer objects from ${seq} on, without a word`
+    ? `a read from ${seq} ended early without an error`
     : undefined;
 }
 
@@ -111,7 +111,7 @@ const isSame = (one: ArchivedBatch, other: ArchivedBatch | undefined): boolean =
   one.index === other.index &&
   Buffer.from(one.data).equals(other.data);
 
-/** A power loss at every operation while files are added and dropped: nothing counts as missing. */
+/** Simulates a power loss at every step of adding and dropping files. Nothing may go missing. */
 export async function checkArchiveCrashes(survivals: number): Promise<string[]> {
   const whole = new SimulatedDisk();
   await addAndDrop(whole, []);
@@ -127,7 +127,7 @@ export async function checkArchiveCrashes(survivals: number): Promise<string[]> 
       const boot = disk.afterPowerLoss(new Random(point, survival));
       const archive = await openArchive(boot);
       const isThere = archive.lastSeq >= Math.max(...added) && archive.missing.length === 0;
-      const text = isThere ? undefined : `holds ${archive.lastSeq}, lacks ${archive.damagedFiles}`;
+      const text = isThere ? undefined : `ends at ${archive.lastSeq}, lacks ${archive.damagedFiles}`;
       if (text !== undefined) violations.push(`at ${point}, ${survival}: ${text}`);
     }
   }
@@ -141,18 +141,18 @@ async function addAndDrop(disk: SimulatedDisk, added: number[]): Promise<void> {
     added.push(archive.lastSeq);
   }
   await archive.drop({ maxBytes: 1, maxAgeMs: undefined }, 0);
-  // It comes from a server that has dropped more.
+  // These batches follow a gap, as if from a server that has dropped more entries.
   await archive.add(inOrder(batches(41, 4)), 90);
   added.push(archive.lastSeq);
 }
 
-/** What others send for a part of the log that was lost is added whole, once, or not at all. */
+/** Checks that `extend` adds a fetched range completely and once, or not at all. */
 export async function checkExtending(): Promise<string | undefined> {
   const disk = new SimulatedDisk();
   const archive = await filledArchive(disk);
   const gap = { firstSeq: lastSeq + 1, lastSeq: lastSeq + 8, throughIndex: 200 };
   const part = await archive.extend(gap, inOrder(batches(lastSeq + 1, 3))).then(
-    () => 'a part of it was taken',
+    () => 'an incomplete range was accepted',
     () => undefined,
   );
   if (part !== undefined) return part;
@@ -160,15 +160,15 @@ export async function checkExtending(): Promise<string | undefined> {
   await Promise.all([archive.extend(gap, whole()), archive.extend(gap, whole())]);
   for (const opened of [archive, await openArchive(disk)]) {
     const held = [opened.lastSeq, opened.throughIndex, opened.missing.length, opened.files.length];
-    if (held.join() !== [lastSeq + 8, 200, 0, fileCount + 1].join()) return `it holds ${held}`;
+    if (held.join() !== [lastSeq + 8, 200, 0, fileCount + 1].join()) return `unexpected archive state: ${held}`;
     let count = 0;
     for await (const batch of opened.read(1)) count += batch.count;
-    if (count !== lastSeq + 8) return `${count} objects are read`;
+    if (count !== lastSeq + 8) return `unexpected entry count: ${count}`;
   }
   return undefined;
 }
 
-/** Whoever sends breaks off: nothing of it stays, neither a file nor an open one. */
+/** Checks that an interrupted transfer leaves no temporary file and no open descriptor. */
 export async function checkBrokenOff(): Promise<string | undefined> {
   const disk = new SimulatedDisk();
   const archive = await filledArchive(disk);
@@ -188,20 +188,20 @@ export async function checkBrokenOff(): Promise<string | undefined> {
       () => undefined,
       ({ message }: Error) => message,
     );
-    if (error !== 'broken off') return `attempt ${place} ended with ${error}`;
+    if (error !== 'interrupted') return `attempt ${place} ended with ${error}`;
     if (disk.openCount > 0) return `attempt ${place} leaves ${disk.openCount} files open`;
     if (disk.paths().join() !== paths) return `attempt ${place} leaves a file`;
   }
   await archive.fill(lost, inOrder(batches(1, fileBatches)));
-  return archive.missing.length > 0 ? 'what comes after it is not taken' : undefined;
+  return archive.missing.length > 0 ? 'a retry did not fill the gap' : undefined;
 }
 
 async function* breakingOff(firstSeq: number): AsyncGenerator<ArchivedBatch> {
   yield* batches(firstSeq, 2);
-  throw new Error('broken off');
+  throw new Error('interrupted');
 }
 
-/** What is dropped while somebody still wants to read it is no damage. */
+/** Checks that reading a file just dropped by retention is not reported as corruption. */
 export async function checkDropped(): Promise<string | undefined> {
   const disk = new SimulatedDisk();
   const archive = await filledArchive(disk);
@@ -213,5 +213,5 @@ export async function checkDropped(): Promise<string | undefined> {
     .next()
     .catch(() => undefined);
   const [name] = archive.damagedFiles;
-  return name === undefined ? undefined : `${name} was dropped, and counts as damaged`;
+  return name === undefined ? undefined : `the dropped file ${name} is reported as corrupt`;
 }

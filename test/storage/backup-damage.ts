@@ -9,9 +9,8 @@ import {
 import { SimulatedDisk } from './simulated-disk.ts';
 
 /*
- * Goal: a backup that is not as it was written is never read to its end.
- * Method: a small one, cut at every byte, with a bit flipped in every byte, with each frame left
- * out, doubled or exchanged, and with things put behind it.
+ * Checks that a modified backup can never be read successfully. A small backup is truncated and
+ * bit-flipped at every byte, has each frame removed, duplicated and swapped, and has data appended.
  */
 
 const record = (value: object, keys = 0): BackupPart => ({
@@ -61,7 +60,7 @@ export async function sampleBackup(path: string, header = sampleHeader): Promise
   return disk;
 }
 
-/** The first kind of damage that is not noticed. */
+/** Returns the first corruption that goes undetected, if any. */
 export async function checkBackupDamage(): Promise<string | undefined> {
   const path = '/backup/file';
   const whole = (await sampleBackup(path)).content(path);
@@ -75,15 +74,15 @@ export async function checkBackupDamage(): Promise<string | undefined> {
 async function read(disk: SimulatedDisk, path: string): Promise<string | undefined> {
   try {
     for await (const _ of readBackup(disk, path));
-    return 'it was read to its end';
+    return 'the read succeeded';
   } catch (error) {
-    return error instanceof DamagedFile ? undefined : `it ended in ${error}`;
+    return error instanceof DamagedFile ? undefined : `unexpected error: ${error}`;
   }
 }
 
 function* damaged(whole: Buffer): Generator<readonly [string, Buffer]> {
   for (let place = 0; place < whole.length; place += 1) {
-    yield [`cut at byte ${place}`, whole.subarray(0, place)];
+    yield [`truncated at byte ${place}`, whole.subarray(0, place)];
     const flipped = Buffer.from(whole);
     flipped[place] = (flipped[place] ?? 0) ^ (1 << (place % 8));
     yield [`a bit of byte ${place} flipped`, flipped];
@@ -91,9 +90,9 @@ function* damaged(whole: Buffer): Generator<readonly [string, Buffer]> {
     zeroed.fill(0, place, Math.min(place + 64, whole.length));
     if (!zeroed.equals(whole)) yield [`zeros from byte ${place} on`, zeroed];
   }
-  yield ['another one behind it', Buffer.concat([whole, whole])];
-  yield ['a byte behind it', Buffer.concat([whole, Buffer.from([0])])];
-  yield ['its own end behind it', Buffer.concat([whole, framesIn(whole).at(-1) ?? whole])];
+  yield ['a second backup appended', Buffer.concat([whole, whole])];
+  yield ['one byte appended', Buffer.concat([whole, Buffer.from([0])])];
+  yield ['the trailer appended again', Buffer.concat([whole, framesIn(whole).at(-1) ?? whole])];
   const magic = whole.subarray(0, 8);
   const frames = framesIn(whole);
   for (const [place, frame] of frames.entries()) {
@@ -102,7 +101,7 @@ function* damaged(whole: Buffer): Generator<readonly [string, Buffer]> {
     yield [`frame ${place} twice`, joined(frames.toSpliced(place, 0, frame))];
     const next = frames[place + 1];
     if (next !== undefined)
-      yield [`frame ${place} late`, joined(frames.toSpliced(place, 2, next, frame))];
+      yield [`frame ${place} swapped with the next`, joined(frames.toSpliced(place, 2, next, frame))];
   }
 }
 

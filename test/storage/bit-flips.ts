@@ -3,7 +3,7 @@ import { SimulatedDisk } from './simulated-disk.ts';
 
 const entryCount = 12;
 
-/** A disk with a log whose every entry was durable before the next one came. */
+/** Creates a disk with a log in which each entry was durable before the next was appended. */
 export async function filledDisk(count = entryCount, isClosed = true): Promise<SimulatedDisk> {
   const disk = new SimulatedDisk();
   const { log } = await openLog(disk);
@@ -16,13 +16,13 @@ export async function filledDisk(count = entryCount, isClosed = true): Promise<S
   return isClosed ? disk : killed;
 }
 
-/** One way in which a file is damaged. */
+/** One corrupted version of a file. Undefined content means that the file is deleted. */
 type Damage = { readonly what: string; readonly content: Buffer | undefined };
 
-/** Flipped bits, zeroed parts, cuts, and the file that is not there. */
+/** Generates bit flips, zeroed ranges, truncations and a deletion of the file. */
 export function damagesOf(sound: Buffer, flipStep = 5, cutStep = 8): Damage[] {
   const used = sound.findLastIndex(byte => byte !== 0) + 1;
-  const damages: Damage[] = [{ what: 'left out', content: undefined }];
+  const damages: Damage[] = [{ what: 'deletion', content: undefined }];
   for (let place = 0; place < used; place += flipStep) {
     const content = Buffer.from(sound);
     content[place] = (content[place] ?? 0) ^ 0x10;
@@ -34,16 +34,16 @@ export function damagesOf(sound: Buffer, flipStep = 5, cutStep = 8): Damage[] {
       if (!content.equals(sound)) damages.push({ what: `${sizeBytes} zeros at ${place}`, content });
     }
   }
-  // Records of the log are padded to 8 bytes, so this is a cut at every one of them, too.
+  // Log records are 8-byte aligned, so the default step also hits every record boundary.
   for (let place = 0; place < used; place += cutStep) {
-    damages.push({ what: `cut at ${place}`, content: sound.subarray(0, place) });
+    damages.push({ what: `truncation at ${place}`, content: sound.subarray(0, place) });
   }
   return damages;
 }
 
 /**
- * Damages the files of a log that was closed, one in one way at a time: it must be whole, or say
- * that it is not; never another or a shorter one without a word.
+ * Applies one corruption at a time to a cleanly closed log. Recovery must return the full log or
+ * report a loss, and never silently return a shorter or different log.
  */
 export async function checkBitFlips(): Promise<string[]> {
   const disk = await filledDisk();
@@ -60,7 +60,9 @@ export async function checkBitFlips(): Promise<string[]> {
   return [...violations, ...(await checkNewestFile()), ...(await checkMisnamedFiles())];
 }
 
-/** Of a killed server nothing says how far the newest file reached; but that it was begun. */
+/**
+ * After a kill, the watermark lacks the newest segment's length but still proves that it existed.
+ */
 async function checkNewestFile(): Promise<string[]> {
   const killed = await filledDisk(entryCount, false);
   const path = killed.paths().findLast(one => one.endsWith('.wal')) ?? '';
@@ -76,7 +78,7 @@ async function checkNewestFile(): Promise<string[]> {
   return violations;
 }
 
-/** A file that has the content of another one of its directory is a damaged one of ours. */
+/** A segment overwritten with another from the same directory must be reported as corrupt. */
 async function checkMisnamedFiles(): Promise<string[]> {
   const disk = await filledDisk();
   const paths = disk.paths().filter(one => one.endsWith('.wal'));
@@ -87,11 +89,11 @@ async function checkMisnamedFiles(): Promise<string[]> {
     const text = await openLog(broken, undefined, 1_000_000).then(
       async ({ log, shortfall }) => {
         await log.close();
-        return shortfall?.file === path ? undefined : `${shortfall?.file} is named`;
+        return shortfall?.file === path ? undefined : `the wrong file was reported: ${shortfall?.file}`;
       },
       (error: Error) => error.message,
     );
-    if (text !== undefined) violations.push(`another one under the name ${path}: ${text}`);
+    if (text !== undefined) violations.push(`another segment copied to ${path}: ${text}`);
   }
   return violations;
 }
@@ -104,17 +106,17 @@ async function judge(disk: SimulatedDisk): Promise<string | undefined> {
     await log.close();
     const { lastIndex, tail } = recovered;
     const isWhole = lastIndex === entryCount;
-    if (!isWhole && shortfall === undefined) return `${lastIndex} of ${entryCount}, without a word`;
+    if (!isWhole && shortfall === undefined) return `silent loss: only ${lastIndex} of ${entryCount} entries`;
     const isSound = tail.every(({ index, payload }) =>
       Buffer.from(payload).equals(entry(index, 1).payload),
     );
-    if (!isSound || tail.length !== lastIndex) return 'found another payload, or a gap';
-    if (shortfall !== undefined && !openMetadata(disk).isRecovering) return 'forgets what it lost';
-    // What was put aside is not found again, and what is left is a log.
+    if (!isSound || tail.length !== lastIndex) return 'found a wrong payload or a gap';
+    if (shortfall !== undefined && !openMetadata(disk).isRecovering) return 'the loss was not persisted';
+    // A second start must find a valid log and none of the quarantined files.
     const again = await openLog(disk, undefined, 1_000_000);
     await again.log.close();
     const isSame = again.recovered.lastIndex === lastIndex && again.shortfall === undefined;
-    return isSame ? undefined : 'a second start finds something else';
+    return isSame ? undefined : 'a second start recovered a different log';
   } catch (error) {
     const { message } = error as Error;
     return refusal.test(message) ? undefined : message;

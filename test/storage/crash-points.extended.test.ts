@@ -2,17 +2,17 @@ import test from 'ava';
 import { tryAllCrashPoints } from './crash-points.ts';
 import { checkMetadataCrashes, checkMetadataFlips } from './metadata-crashes.ts';
 
-test('power loss or kill at every write, sync and rename leaves a log that may be there', async t => {
+test('the log recovers to a valid state after a crash at any write, sync or rename', async t => {
   const { points, violations } = await tryAllCrashPoints(8);
-  t.log(`${points} crash points, each with 8 survivals and a kill`);
+  t.log(`${points} crash points, each with 8 power loss outcomes and a kill`);
   t.true(points > 100);
   t.deepEqual(violations, []);
 });
 
-test('whatever is written into the metadata is there after any power loss, and all else as before', t => {
+test('completed metadata writes survive a power loss and leave other fields unchanged', t => {
   t.deepEqual(checkMetadataCrashes(40), []);
 });
 
-test('metadata in which any byte was changed is refused, with what to do', t => {
+test('corrupt metadata is rejected with recovery instructions', t => {
   t.deepEqual(checkMetadataFlips(), []);
 });

@@ -6,21 +6,21 @@ import { DurableJsonAdapter, Metadata } from '../../src/storage/metadata/metadat
 import { newDocument } from '../../src/storage/metadata/metadata-document.ts';
 import { PowerLoss, SimulatedDisk } from './simulated-disk.ts';
 
-/** One thing that was done to the log. */
+/** One operation applied to the log. */
 type Step =
   | { readonly type: 'append'; readonly entry: Entry }
-  /** All from an index on are removed. */
+  /** Removes the entries from `fromIndex` onward. */
   | { readonly type: 'truncate'; readonly fromIndex: number }
-  /** All are removed, and the log goes on behind a snapshot. */
+  /** Removes all entries and continues after a snapshot. */
   | { readonly type: 'reset'; readonly baseIndex: number };
 
 type Log = { readonly baseIndex: number; readonly entries: readonly Entry[] };
 
 type History = {
   readonly steps: Step[];
-  /** The newest snapshot that is on the disk. */
+  /** The newest durable snapshot. */
   snapshot: SnapshotMark | undefined;
-  /** So many of the steps were told to be durable. */
+  /** Number of steps that the log has reported as durable. */
   durableSteps: number;
   readonly failures: string[];
 };
@@ -28,7 +28,7 @@ type History = {
 const directory = '/data';
 const directoryId = 'directory-1';
 const segmentMaxBytes = 700;
-/** So many of the entries that a crash has torn off are written anew, at most. */
+/** Maximum number of lost entries that are replaced with entries of the same size. */
 const alikeMax = 3;
 
 export const entry = (index: number, term: number, size = 40): Entry => ({
@@ -39,7 +39,7 @@ export const entry = (index: number, term: number, size = 40): Entry => ({
   payload: new Uint8Array(index % 7 === 0 ? 0 : size).fill(index),
 });
 
-/** The log of a server that is one of three, with its metadata beside it. */
+/** Opens a log and its metadata for a server whose peers can rebuild it. */
 export const openLog = (
   disk: SimulatedDisk,
   listener = { persisted: () => undefined, failed: () => undefined } as Parameters<
@@ -68,7 +68,7 @@ export const openMetadata = (disk: SimulatedDisk): Metadata =>
 
 /** Appends, truncations and group commits that cross several small segments. */
 async function workload(disk: SimulatedDisk, history: History): Promise<void> {
-  /** How many steps had been taken when an index of a generation was the last. */
+  /** Maps each generation and last index to the number of steps taken at that point. */
   const marks: { generation: number; index: number; steps: number }[] = [];
   const { log } = await openLog(disk, {
     persisted: (generation, index) => {
@@ -108,7 +108,7 @@ async function workload(disk: SimulatedDisk, history: History): Promise<void> {
     log.reset(history.snapshot.position, generation);
     note();
   };
-  /** Begins while a removal is on its way: a snapshot waits for nobody. */
+  /** Compacts while a truncation or reset is in flight, as a finishing snapshot can. */
   const compactMeanwhile = (index: number): void => {
     log.compact(index as LogIndex).catch((error: Error) => {
       if (!isPowerLoss(error)) history.failures.push(error.message);
@@ -162,16 +162,16 @@ const mark = (term: number, index: number, isFetched: boolean): SnapshotMark => 
   isFetched,
 });
 
-/** A sync that failed names what it failed of as its cause. */
+/** A failed sync wraps the power loss in its `cause`. */
 const isPowerLoss = (error: Error): boolean =>
   error instanceof PowerLoss || error.cause instanceof PowerLoss;
 
-/** Lets everything happen that waits for no timer. */
+/** Runs the event loop until all work that does not wait for a timer is done. */
 async function settle(): Promise<void> {
   for (let turn = 0; turn < 20; turn += 1) await new Promise(resolve => setImmediate(resolve));
 }
 
-/** The log after so many steps. */
+/** Computes the expected log after `count` steps. */
 function logAfter(steps: readonly Step[], count: number): Log {
   let baseIndex = 0;
   let entries: Entry[] = [];
@@ -193,7 +193,7 @@ const isSame = (a: Entry, b: Entry | undefined): boolean =>
 
 const lastOf = ({ baseIndex, entries }: Log): number => baseIndex + entries.length;
 
-/** Do both end alike? One of them may begin later than the other. */
+/** Compares two logs, ignoring a prefix that only one of them has compacted. */
 function areSame(one: Log, other: Log): boolean {
   const baseIndex = Math.max(one.baseIndex, other.baseIndex);
   const rest = (log: Log): readonly Entry[] => log.entries.slice(baseIndex - log.baseIndex);
@@ -203,13 +203,13 @@ function areSame(one: Log, other: Log): boolean {
   );
 }
 
-/** The recovered log is one that there was, not before what was told to be durable. */
+/** The recovered log must match the state at the last durable step or a later one. */
 function isAllowed(recovered: Log, { steps, durableSteps }: History): boolean {
   for (let count = durableSteps; count <= steps.length; count += 1) {
     if (areSame(recovered, logAfter(steps, count))) return true;
     const next = steps[count];
     if (next?.type !== 'truncate') continue;
-    // A truncation over several files removes the newest first.
+    // A truncation across segments removes the newest first, so it may be partly done.
     const { baseIndex, entries } = logAfter(steps, count);
     const part = { baseIndex, entries: entries.slice(0, lastOf(recovered) - baseIndex) };
     if (areSame(recovered, part) && lastOf(recovered) >= next.fromIndex - 1) return true;
@@ -220,9 +220,8 @@ function isAllowed(recovered: Log, { steps, durableSteps }: History): boolean {
 export type CrashReport = { readonly points: number; readonly violations: string[] };
 
 /**
- * Lets the power fail at every write, sync, creation and removal of the workload, boots from what
- * is left in several ways, and looks whether the log is one that may be there. Ends with the point
- * at which there are so many violations.
+ * Simulates a power loss at every disk operation of the workload, restarts from several possible
+ * disk states, and checks that the recovered log is valid. Stops after `violationsMax` violations.
  */
 export async function tryAllCrashPoints(
   survivals: number,
@@ -261,10 +260,10 @@ async function judge(disk: SimulatedDisk, history: History): Promise<string | un
     const first = await recover(disk, snapshot);
     if (!isAllowed(first, history)) {
       const found = first.entries.map(({ term, index }) => `${term}.${index}`).join(' ');
-      return `found ${found} behind ${first.baseIndex}`;
+      return `recovered ${found} after base ${first.baseIndex}`;
     }
-    // What was found must be found again, with what was appended after it: nothing of the torn
-    // write may come back to life.
+    // After further appends, a restart must find exactly the recovered and the new entries. No part
+    // of the torn write may reappear.
     const added = [1, 2].map(place => entry(lastOf(first) + place, 100, 20));
     const { log } = await openLog(disk, undefined, 200, snapshot);
     log.append(added, 0);
@@ -277,15 +276,15 @@ async function judge(disk: SimulatedDisk, history: History): Promise<string | un
     const isFound = again.every(one =>
       areSame({ ...first, entries: [...first.entries, ...one.added] }, one.found),
     );
-    return isFound ? undefined : 'a second boot finds another log';
+    return isFound ? undefined : 'a second start recovered a different log';
   } catch (error) {
     return (error as Error).message;
   }
 }
 
 /**
- * Entries of the sizes of those that were lost: where they end, one that was torn off may follow,
- * whole and with the next index.
+ * Builds replacements with the same sizes as the lost entries. They end exactly where an intact
+ * record of the torn write, with the next index, may still be on disk.
  */
 function beginningsOfLost(found: Log, { steps, durableSteps }: History): Entry[][] {
   let count = durableSteps;
@@ -298,7 +297,7 @@ function beginningsOfLost(found: Log, { steps, durableSteps }: History): Entry[]
   return alike.map((_, place) => alike.slice(0, place + 1));
 }
 
-/** What is found after a kill; a clean stop would write a mark behind it. */
+/** Appends and recovers after a kill. A clean close would overwrite what follows with a mark. */
 async function appendAndKill(
   disk: SimulatedDisk,
   snapshot: SnapshotMark | undefined,
@@ -315,7 +314,7 @@ async function appendAndKill(
   return recover(disk.afterKill(), snapshot);
 }
 
-/** A killed server starts again, tells what it found to be durable, and then the power fails. */
+/** Checks that a log recovered after a kill also survives a subsequent power loss. */
 async function judgeTwice(
   disk: SimulatedDisk,
   { snapshot }: History,
@@ -325,7 +324,7 @@ async function judgeTwice(
   try {
     const found = await recover(killed, snapshot);
     const after = await recover(killed.afterPowerLoss(new Random(point, 1)), snapshot);
-    return areSame(found, after) ? undefined : 'what a start found is lost with the power';
+    return areSame(found, after) ? undefined : 'a power loss removed recovered entries';
   } catch (error) {
     return (error as Error).message;
   }
@@ -335,10 +334,10 @@ async function recover(disk: SimulatedDisk, snapshot: SnapshotMark | undefined):
   const opened = await openLog(disk, undefined, 1_000_000, snapshot);
   const { log, recovered, repaired, shortfall } = opened;
   await log.close();
-  // A crash loses nothing that was durable: whoever says so takes its own work for damage.
+  // A crash loses no durable data, so any report of corruption is a false positive.
   const why = shortfall?.why ?? repaired?.why;
-  if (why !== undefined) throw new Error(`believes its log to be damaged: ${why}`);
-  // The base may be an entry that is in a file, too: it is not looked at.
+  if (why !== undefined) throw new Error(`recovery wrongly reported corruption: ${why}`);
+  // Ignore the base entry, which may also be present in a segment.
   const { base, tail } = recovered;
   return { baseIndex: base.index, entries: tail.filter(({ index }) => index > base.index) };
 }

@@ -12,18 +12,18 @@ import { until } from '../fixtures/until.ts';
 import { entry } from './crash-points.ts';
 import { entriesFrom, plain, read, readAll, readFrom } from './log-entries.ts';
 
-/* One suite for every implementation of the log's contract. */
+/* The conformance suite for every `LogStore` implementation. */
 
-/** A directory from before floors were kept. */
+/** Simulates a data directory that predates watermarks. */
 const noFloor: FloorStore = { logFloor: undefined, update: () => undefined };
 
 type Told = { readonly generation: number; readonly index: number };
 type Rig = {
   readonly store: LogStore;
   readonly told: Told[];
-  /** Lets the disk finish whatever it was given. */
+  /** Waits until all pending writes are durable. */
   settle(): Promise<void>;
-  /** Another life on the same disk. */
+  /** Restarts the store on the same disk. */
   reopen(): Promise<Rig>;
 };
 
@@ -65,7 +65,7 @@ async function diskRig(t: ExecutionContext, folder?: string): Promise<Rig> {
     store: log,
     told,
     settle: async () => {
-      await until('the disk is done', () => told.at(-1)?.index === log.lastIndex);
+      await until('all entries are durable', () => told.at(-1)?.index === log.lastIndex);
     },
     reopen: async () => {
       await log.close();
@@ -78,9 +78,8 @@ const rigs: readonly (readonly [string, (t: ExecutionContext) => Promise<Rig> | 
   ['memory store', () => memoryRig()],
   ['write-ahead log', t => diskRig(t)],
 ];
-/** The first entry of a file. On a slow machine the log falls silent, and files hold marks, too. */
 for (const [name, createRig] of rigs) {
-  test(`${name}: what was appended is readable at once and durable when told`, async t => {
+  test(`${name}: appended entries are readable at once and later reported durable`, async t => {
     const { store, told, settle } = await createRig(t);
     t.is(store.lastIndex, 0 as LogIndex);
     store.append(entriesFrom(1, 3), 0);
@@ -91,7 +90,7 @@ for (const [name, createRig] of rigs) {
     t.deepEqual(told.at(-1), { generation: 0, index: 5 });
   });
 
-  test(`${name}: a read keeps its range and its bytes, but gives one entry at least`, async t => {
+  test(`${name}: a read respects its range and byte limit, but returns at least one entry`, async t => {
     const { store, settle } = await createRig(t);
     store.append(entriesFrom(1, 60), 0);
     await settle();
@@ -105,7 +104,7 @@ for (const [name, createRig] of rigs) {
     t.deepEqual(await read(store, 61, 70), []);
   });
 
-  test(`${name}: entries of any size can be read, wherever one begins`, async t => {
+  test(`${name}: entries of any size can be read from any index`, async t => {
     const { store, settle } = await createRig(t);
     const sizes = [10, 300_000, 20, 1_000_000, 262_096, 262_144, 5, 700_000, 1];
     const entries = sizes.map((size, place) => entry(place + 8, 1, size));
@@ -121,7 +120,7 @@ for (const [name, createRig] of rigs) {
     t.is((await read(store, 8, 16)).length, 9);
   });
 
-  test(`${name}: what is read behind a truncation is what was written anew`, async t => {
+  test(`${name}: a read after a truncation returns the replacement entries`, async t => {
     const { store, settle } = await createRig(t);
     store.append(entriesFrom(1, 60), 0);
     await settle();
@@ -136,7 +135,7 @@ for (const [name, createRig] of rigs) {
     }
   });
 
-  test(`${name}: a truncation is final, and what follows it survives a restart`, async t => {
+  test(`${name}: a truncation and later appends survive a restart`, async t => {
     const rig = await createRig(t);
     rig.store.append(entriesFrom(1, 40), 0);
     await rig.settle();
@@ -151,7 +150,7 @@ for (const [name, createRig] of rigs) {
     t.deepEqual(plain(await readAll(store)), expected);
   });
 
-  test(`${name}: a log that begins anew behind a snapshot`, async t => {
+  test(`${name}: reset restarts the log after a snapshot`, async t => {
     const { store, told, settle } = await createRig(t);
     store.append(entriesFrom(1, 40), 0);
     store.reset({ term: 3 as Term, index: 100 as LogIndex }, 1);
@@ -167,7 +166,7 @@ for (const [name, createRig] of rigs) {
     t.is((await readFrom(store, 101)).length, 11);
   });
 
-  test(`${name}: an entry that would leave a gap is a bug, and is found`, async t => {
+  test(`${name}: an append that would leave a gap fails an assertion`, async t => {
     const { store } = await createRig(t);
     t.throws(() => store.append(entriesFrom(2, 1), 0), { message: /no gap/ });
   });

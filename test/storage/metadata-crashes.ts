@@ -14,7 +14,7 @@ import { PowerLoss, SimulatedDisk } from './simulated-disk.ts';
 
 const path = '/data/metadata.json';
 
-/** All fields as they must be after a write. */
+/** The expected metadata fields after a write. */
 type Facts = Pick<
   Metadata,
   | 'incarnation'
@@ -27,7 +27,7 @@ type Facts = Pick<
   | 'isOutdated'
   | 'knownBoots'
 > & { readonly logFloor: Metadata['logFloor'] };
-/** One write, and what it alone changes. */
+/** A write, and the change that it is expected to make. */
 type Write = {
   readonly change: (before: Facts) => Partial<Facts>;
   readonly run: (metadata: Metadata) => void;
@@ -97,7 +97,7 @@ const writes: readonly Write[] = [
   vote(3, 'n0'),
 ];
 
-/** What all fields are after the first so many writes. */
+/** Computes the expected fields after the first `count` writes. */
 function factsAfter(count: number): Facts {
   let facts = nothing;
   for (const { change } of writes.slice(0, count)) facts = { ...facts, ...change(facts) };
@@ -114,8 +114,8 @@ const isAsAfter = (metadata: Metadata, count: number): boolean =>
   );
 
 /**
- * All kinds of writes, with a power loss at every operation: what was written must be there
- * afterwards, and every other field as it was.
+ * Runs every kind of write with a power loss at every disk operation. Completed writes must
+ * survive, and all other fields must be unchanged.
  */
 export function checkMetadataCrashes(survivals: number): string[] {
   const whole = new SimulatedDisk();
@@ -134,7 +134,7 @@ export function checkMetadataCrashes(survivals: number): string[] {
   return text === undefined ? violations : [...violations, text];
 }
 
-/** Writes until the power fails, and returns how many writes were done. */
+/** Writes until the power fails and returns the number of completed writes. */
 function writeAll(disk: SimulatedDisk): number {
   let done = 0;
   try {
@@ -152,15 +152,15 @@ function writeAll(disk: SimulatedDisk): number {
 function judge(disk: SimulatedDisk, done: number): string | undefined {
   try {
     const metadata = open(disk);
-    // The write that was under way may have come through.
+    // The write in flight may or may not have completed.
     const isThere = isAsAfter(metadata, done) || isAsAfter(metadata, done + 1);
-    return isThere ? undefined : `after ${done} writes it is ${disk.readTextIfPresent(path)}`;
+    return isThere ? undefined : `unexpected content after ${done} writes: ${disk.readTextIfPresent(path)}`;
   } catch (error) {
     return (error as Error).message;
   }
 }
 
-/** Changes every byte of the document: it must be refused with a sentence, or mean the same. */
+/** Flips bits in every byte. The file must be rejected with a helpful error or decode unchanged. */
 export function checkMetadataFlips(): string[] {
   const disk = new SimulatedDisk();
   writeAll(disk);
@@ -172,7 +172,7 @@ export function checkMetadataFlips(): string[] {
       broken[place] = (broken[place] ?? 0) ^ bit;
       disk.overwrite(path, broken);
       try {
-        if (!isAsAfter(open(disk), writes.length)) violations.push(`byte ${place} is believed`);
+        if (!isAsAfter(open(disk), writes.length)) violations.push(`a flip in byte ${place} was not detected`);
       } catch (error) {
         const { message } = error as Error;
         if (!/is damaged .*put back the file|format version/.test(message))

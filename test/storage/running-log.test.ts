@@ -3,11 +3,11 @@ import { nodeFileSystem } from '../../src/storage/fs/file-system.ts';
 import { Pace, paced } from '../../src/storage/fs/read-throttle.ts';
 import { checkRunningLog } from './running-log.ts';
 
-test('whatever is changed in a file of a running log is found, and neither removals nor an end are damage', async t => {
+test('scrubbing an open log finds bit flips, but ignores truncation and trailing bytes', async t => {
   t.is(await checkRunningLog(), undefined);
 });
 
-test('files are read no faster than the pace allows, however they are read', async t => {
+test('throttled reads do not exceed the rate limit', async t => {
   let waitedMs = 0;
   const pace = new Pace(100_000, ms => {
     waitedMs += ms;

@@ -17,13 +17,13 @@ async function damageIn(
   return found;
 }
 
-/** What is wrong with the search for damage in the log of a server that runs; or nothing. */
+/** Checks corruption detection on an open log. Returns the first violation, if any. */
 export async function checkRunningLog(): Promise<string | undefined> {
   const disk = await filledDisk(30);
   const { log } = await openLog(disk);
   const sound = await damageIn(log, disk);
-  if (sound.length > 0) return `a sound file is called damaged: ${sound[0]?.why}`;
-  if (log.files.length < 3) return 'there are too few files';
+  if (sound.length > 0) return `an intact segment was reported corrupt: ${sound[0]?.why}`;
+  if (log.files.length < 3) return 'the test needs at least three segments';
   for (const { path, endOffset } of log.files) {
     const text = await judgeFile(disk, log, path, endOffset);
     if (text !== undefined) return `${path}: ${text}`;
@@ -43,18 +43,18 @@ async function judgeFile(
     broken[place] = (content[place] ?? 0) ^ 4;
     disk.overwrite(path, broken);
     const found = await damageIn(log, disk);
-    // Nobody reads the zeros that fill up a record.
+    // Record padding is not checksummed, so flips in zero bytes may go undetected.
     const isMissed = found.length === 0 && content[place] !== 0;
-    if (isMissed) return `a flipped bit at ${place} is not found`;
-    if (found.some(one => one.path !== path)) return `${found[0]?.path} is blamed`;
+    if (isMissed) return `a bit flip at byte ${place} was not detected`;
+    if (found.some(one => one.path !== path)) return `the wrong file was reported: ${found[0]?.path}`;
   }
   disk.overwrite(path, Buffer.concat([content, Buffer.from('torn')]));
   const behind = await damageIn(log, disk);
   disk.overwrite(path, content);
-  return behind.length > 0 ? 'what lies behind its end is called damage' : undefined;
+  return behind.length > 0 ? 'bytes after the durable end were reported as corruption' : undefined;
 }
 
-/** Entries go while they are read: that is no damage. */
+/** A truncation during the scan must not be reported as corruption. */
 async function judgeCut(disk: SimulatedDisk, log: WriteAheadLog): Promise<string | undefined> {
   let isCut = false;
   const cutting: Pick<FileSystem, 'openToRead'> = {
@@ -70,10 +70,10 @@ async function judgeCut(disk: SimulatedDisk, log: WriteAheadLog): Promise<string
   };
   const found = await damageIn(log, cutting);
   await log.close();
-  return found.length > 0 ? `a removal is called damage: ${found[0]?.why}` : undefined;
+  return found.length > 0 ? `a truncation was reported as corruption: ${found[0]?.why}` : undefined;
 }
 
-/** A reader goes on where it ended, unless other entries stand there by now. */
+/** A truncation must invalidate the cached offset at which the previous read ended. */
 async function judgeReadBehindCut(): Promise<string | undefined> {
   const disk = await filledDisk(30);
   const failures: string[] = [];
@@ -96,11 +96,11 @@ async function judgeReadBehindCut(): Promise<string | undefined> {
   await isDurable;
   const [found] = await read(6, 6);
   await log.close();
-  if (failures.length > 0) return `a log that was cut fails: ${failures}`;
-  return found?.term === 2 ? undefined : 'what is read behind a cut is not what stands there';
+  if (failures.length > 0) return `the log failed after a truncation: ${failures}`;
+  return found?.term === 2 ? undefined : 'a read after a truncation returned the wrong entry';
 }
 
-/** Whoever still reads when the log is closed gets nothing, and that is no damage. */
+/** A read after close must return nothing, without reporting a failure. */
 async function judgeClosed(): Promise<string | undefined> {
   const disk = await filledDisk(30);
   const failures: string[] = [];
@@ -112,7 +112,7 @@ async function judgeClosed(): Promise<string | undefined> {
   const before = await log.read(range);
   await log.close();
   const after = await log.read(range);
-  if (before.length === 0 || after.length > 0) return `reads ${before.length}, ${after.length}`;
+  if (before.length === 0 || after.length > 0) return `read ${before.length} before close, ${after.length} after`;
   if (disk.openCount > 0) return `${disk.openCount} files stay open`;
-  return failures.length > 0 ? `a closed log fails: ${failures}` : undefined;
+  return failures.length > 0 ? `the log failed after close: ${failures}` : undefined;
 }

@@ -8,7 +8,7 @@ type Inode = {
   synced: Buffer;
   cached: Buffer;
   unsynced: Change[];
-  /** A sync has failed: what it should have written is in memory alone, and counts as written. */
+  /** Set after a failed sync: the affected data is only in the cache, but is considered clean. */
   hasLost?: boolean;
 };
 type Naming =
@@ -21,7 +21,7 @@ type Naming =
       readonly inode: Inode;
     };
 
-/** The power is gone. Nothing that was asked for after it happens. */
+/** Thrown once the simulated power has failed. No later operation has any effect. */
 export class PowerLoss extends Error {}
 
 const sectorBytes = 512;
@@ -40,17 +40,17 @@ function change(content: Buffer, one: Change): Buffer {
 }
 
 /**
- * A disk in memory that behaves like a real one when the power fails: of what was not synced any
- * part may be there, in any order, and names are as lost as contents are.
+ * An in-memory disk with realistic power loss behaviour: any subset of the unsynced changes may
+ * survive, both for file contents and for directory entries.
  */
 export class SimulatedDisk implements FileSystem {
-  /** Writes, syncs and changes of names so far. */
+  /** Number of writes, syncs and directory changes so far. */
   operationCount = 0;
-  /** Files that somebody has open. */
+  /** Number of open files. */
   openCount = 0;
-  /** The power fails when this many operations were done. */
+  /** The power fails when `operationCount` reaches this value. */
   failsAfter = Number.POSITIVE_INFINITY;
-  /** This operation fails with an error, and the power stays on. */
+  /** The operation with this number fails with `errorCode`, while the power stays on. */
   errorAt = Number.POSITIVE_INFINITY;
   errorCode = 'ENOSPC';
   readonly #names: Map<string, Inode>;
@@ -66,15 +66,15 @@ export class SimulatedDisk implements FileSystem {
     this.#durableNames = new Map(inodes);
   }
 
-  /** The power has failed: nothing that is done from now on happens. */
+  /** True once the power has failed. */
   get isOff(): boolean {
     return this.operationCount >= this.failsAfter;
   }
 
-  /** What the next boot finds. */
+  /** Returns one possible state of the disk after a reboot. */
   afterPowerLoss(random: Random): SimulatedDisk {
     const names = new Map(this.#durableNames);
-    // A journal keeps them in order; not every file system has one.
+    // A journaling file system persists directory changes in order, but others may not.
     const isInOrder = random.chance(0.5);
     const survivingCount = random.below(this.#unsyncedNames.length + 1);
     for (const [place, naming] of this.#unsyncedNames.entries()) {
@@ -86,7 +86,7 @@ export class SimulatedDisk implements FileSystem {
     return new SimulatedDisk(new Map(files));
   }
 
-  /** Every byte as it stands, synced or not: what a killed process leaves behind. */
+  /** Returns a copy of the disk as a killed process leaves it, including unsynced data. */
   afterKill(): SimulatedDisk {
     const disk = new SimulatedDisk();
     const copies = new Map<Inode, Inode>();
@@ -134,7 +134,7 @@ export class SimulatedDisk implements FileSystem {
       writeThrough: async (buffer, offset) => {
         const one: Change = { type: 'write', offset, bytes: Buffer.from(buffer) };
         this.#operate(inode, one);
-        // These bytes and no others, as O_DSYNC promises.
+        // O_DSYNC makes only the bytes of this write durable.
         const others = inode.unsynced.filter(other => other !== one);
         this.#flush(inode, others);
         Object.assign(inode, { synced: change(inode.synced, one), unsynced: others });
@@ -189,7 +189,7 @@ export class SimulatedDisk implements FileSystem {
     return { freeBytes: 1e12, totalBytes: 1e12 };
   }
 
-  /** Folders are not modelled: a name with a slash in it is enough. */
+  /** Directories are not modelled. They exist only as path prefixes. */
   makeDirectory(): void {
     this.#operate();
   }
@@ -221,7 +221,7 @@ export class SimulatedDisk implements FileSystem {
     this.#name({ type: 'unlink', path });
   }
 
-  /** A flush that fails forgets what it should have written: all but `spared`. */
+  /** A failed flush discards all unsynced changes except `spared`. */
   #flush(inode: Inode, spared: readonly Change[]): void {
     try {
       this.#operate();
@@ -231,7 +231,7 @@ export class SimulatedDisk implements FileSystem {
     }
   }
 
-  /** The power may fail before the change, or in the middle of it. */
+  /** Counts an operation and injects any fault. The power may fail before or during the change. */
   #operate(inode?: Inode, one?: Change): void {
     const isOver = this.isOff;
     if (!isOver) this.operationCount += 1;
@@ -260,7 +260,7 @@ export class SimulatedDisk implements FileSystem {
 }
 
 const missing = (path: string): Error =>
-  Object.assign(new Error(`there is no ${path}`), { code: 'ENOENT' });
+  Object.assign(new Error(`no such file: ${path}`), { code: 'ENOENT' });
 
 const newInode = (): Inode => ({
   synced: Buffer.alloc(0),
@@ -279,7 +279,7 @@ function apply(names: Map<string, Inode>, naming: Naming): void {
   else names.set(naming.path, naming.inode);
 }
 
-/** Each unsynced write is there, is not, or is there in part. */
+/** Randomly drops, keeps or tears each unsynced write. */
 function contentAfterPowerLoss({ synced, unsynced }: Inode, random: Random): Buffer {
   let content = synced;
   for (const one of unsynced) {
@@ -295,7 +295,7 @@ function torn({ offset, bytes }: Extract<Change, { type: 'write' }>, random: Ran
   const sectors = Math.ceil(bytes.length / sectorBytes);
   const from = random.below(sectors + 1) * sectorBytes;
   const end = random.chance(0.5) ? bytes.length : Math.min(bytes.length, from + sectorBytes);
-  // Within the first sector, too: not every disk writes sectors whole.
+  // A write can also tear inside a sector, since not every disk writes sectors atomically.
   const isWithin = from >= bytes.length;
   const part = isWithin ? bytes.subarray(0, random.below(bytes.length)) : bytes.subarray(from, end);
   return { type: 'write', offset: isWithin ? offset : offset + from, bytes: Buffer.from(part) };

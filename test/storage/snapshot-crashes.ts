@@ -18,18 +18,18 @@ export const header = (index: number) => ({
 export const recordsOf = (index: number): Uint8Array[] =>
   Array.from({ length: 5 }, (_, place) => Buffer.from(`${index} ${'é\u00ff—'.repeat(place)}`));
 
-/** Index of the newest snapshot that is there, which must be whole; 0 when there is none. */
+/** Verifies the newest snapshot and returns its index, or 0 if there is none. */
 export async function newest(disk: SimulatedDisk): Promise<number> {
   const [path] = snapshotPaths(disk, directory);
   if (path === undefined) return 0;
   const all: Uint8Array[] = [];
   const { position } = await readSnapshot(disk, path, record => all.push(record));
   const isSame = Buffer.concat(all).equals(Buffer.concat(recordsOf(position.index)));
-  if (!isSame) throw new Error('other records');
+  if (!isSame) throw new Error('the snapshot has unexpected records');
   return position.index;
 }
 
-/** One of our own, a newer one, and one that comes from another server as bytes. */
+/** Writes two local snapshots, then installs one fetched from another server. */
 async function workload(disk: SimulatedDisk, made: number[]): Promise<void> {
   for (const index of [7, 20]) {
     await writeSnapshot(disk, directory, header(index), recordsOf(index));
@@ -44,7 +44,9 @@ async function workload(disk: SimulatedDisk, made: number[]): Promise<void> {
   made.push(30);
 }
 
-/** A power loss at every operation: what was made is there, and whole, or something newer is. */
+/**
+ * After a power loss at any operation, the last completed snapshot or a newer one must be intact.
+ */
 export async function checkSnapshotCrashes(survivals: number): Promise<string[]> {
   const whole = new SimulatedDisk();
   await workload(whole, []);

@@ -28,16 +28,16 @@ function assertAllSurvives(disk: SimulatedDisk, { path }: Segment): void {
 /** A write with O_DSYNC makes its own bytes durable, and no others. */
 export const writeThroughCases: readonly Case[] = [
   {
-    title: 'records that fit into the zeros are durable without a sync of the file',
+    title: 'records that fit in preallocated space are durable without an fdatasync',
     play: async () => {
       const { disk, segment } = await begun();
-      segment.file.datasync = () => assert.fail('it was synced');
+      segment.file.datasync = () => assert.fail('unexpected fdatasync');
       await writeDurably(segment, records);
       assertAllSurvives(disk, segment);
     },
   },
   {
-    title: 'a mark becomes durable with the records behind it',
+    title: 'an unsynced mark becomes durable with the records that follow it',
     play: async () => {
       const { disk, segment } = await begun();
       await writeMark(segment, 0);
@@ -46,7 +46,7 @@ export const writeThroughCases: readonly Case[] = [
     },
   },
   {
-    title: 'a mark that finds no room is left out, and the next records take its place',
+    title: 'a mark is skipped on a full disk, and the next records use its offset',
     play: async () => {
       const { disk, segment } = await begun();
       const { endOffset } = segment;
@@ -58,7 +58,7 @@ export const writeThroughCases: readonly Case[] = [
     },
   },
   ...(['write', 'flush'] as const).map((half, place) => ({
-    title: `records whose ${half} finds no room are written again, not only synced`,
+    title: `records are rewritten, not just synced, if the ${half} runs out of space`,
     play: async () => {
       const { disk, segment } = await begun();
       disk.errorAt = disk.operationCount + 1 + place;
@@ -67,7 +67,7 @@ export const writeThroughCases: readonly Case[] = [
     },
   })),
   {
-    title: 'any other error of such a write is a failed sync',
+    title: 'an I/O error during write-through is treated as a failed fsync',
     play: async () => {
       const { disk, segment } = await begun();
       Object.assign(disk, { errorAt: disk.operationCount + 2, errorCode: 'EIO' });

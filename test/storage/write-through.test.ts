@@ -17,13 +17,13 @@ import { writeThroughCases } from './write-through-cases.ts';
 for (const { title, play } of writeThroughCases)
   test(title, t => t.notThrowsAsync(async () => play()));
 
-/** For each descriptor of this process on the file: does it have O_DSYNC? Linux only. */
+/** Returns, for each open descriptor of the file, whether it has O_DSYNC. Linux only. */
 const syncFlagsOf = (path: string): boolean[] =>
   readdirSync('/proc/self/fd').flatMap(descriptor => {
     try {
       if (readlinkSync(`/proc/self/fd/${descriptor}`) !== path) return [];
     } catch {
-      // That of the listing itself.
+      // This was the descriptor of the directory listing itself.
       return [];
     }
     const [, flags = ''] =
@@ -31,7 +31,7 @@ const syncFlagsOf = (path: string): boolean[] =>
     return [(Number.parseInt(flags, 8) & constants.O_DSYNC) !== 0];
   });
 
-test('a real file is written through under whatever name it has, and closed altogether', async t => {
+test('writeThrough works after a rename, and close releases both descriptors', async t => {
   const folder = realpathSync(mkdtempSync(join(tmpdir(), 'gossip-raft-through-')));
   t.teardown(() => rmSync(folder, { recursive: true }));
   const [first, moved] = [join(folder, 'first'), join(folder, 'moved')];

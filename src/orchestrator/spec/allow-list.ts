@@ -1,13 +1,13 @@
 import { lstatSync, readlinkSync, realpathSync } from 'node:fs';
 import { basename, dirname, join, relative, resolve } from 'node:path';
 
-/* What services may be, and see of this machine: nothing that is not named. */
+/* Allow-list checks for commands, images and host paths. Anything not listed is denied. */
 
-/** Whether a program is the allowed one: by its path, or by its name alone. */
+/** Matches a program against an allow-list entry, by full path or by bare name. */
 export const namedCommand = (program: string, allowed: string): boolean =>
   allowed === program || (!program.includes('/') && basename(allowed) === program);
 
-/** An image is allowed as it is written; one without a tag stands for all of its tags. */
+/** Matches an image against the allow list. An entry without a tag allows every tag. */
 export function isImageAllowed(image: string, allowed: readonly string[]): boolean {
   const wanted = withoutRegistry(image);
   const [repository = ''] = wanted.split('@');
@@ -15,25 +15,25 @@ export function isImageAllowed(image: string, allowed: readonly string[]): boole
   return allowed.map(withoutRegistry).some(one => one === wanted || one === named);
 }
 
-/** Engines take `nginx` for `docker.io/library/nginx`. */
+/** Engines treat `nginx` and `docker.io/library/nginx` as the same image. */
 const withoutRegistry = (image: string): string => image.replace(/^docker\.io\/(library\/)?/, '');
 
-/** What only lies in a named folder is not named. */
+/** Requires an exact match: listing a directory does not allow the paths inside it. */
 export const isPathNamed = (path: string, allowed: readonly string[]): boolean =>
   allowed.some(one => resolve(one) === resolve(path));
 
-/** Whether it is that folder or file, or lies in it, as far as the paths tell. */
+/** Checks lexically whether the path is the given directory or inside it. */
 const isWithin = (path: string, folder: string): boolean => {
   const way = relative(folder, path);
   return way === '' || !(way === '..' || way.startsWith('../'));
 };
 
 /**
- * Where the file or folder really is that the configuration names. What only lies in a named folder
- * is not allowed: whoever writes there could put a link to `/` in its place after we have looked,
- * and before the engine does (CVE-2017-1002101).
+ * Returns the real path of an allowed mount, or throws. Paths inside an allowed directory are
+ * denied: a service with write access could swap one for a symlink to `/` after this check and
+ * before the engine mounts it (CVE-2017-1002101).
  *
- * @param sockets of engines: whoever has one of them has the machine.
+ * @param sockets container engine sockets, which would give a service control of the host.
  */
 export function allowedPath(
   path: string,
@@ -41,14 +41,14 @@ export function allowedPath(
   sockets: readonly string[],
 ): string {
   const refuse = (why: string): Error => new Error(`the path ${path} ${why}`);
-  if (!isPathNamed(path, allowed)) throw refuse('is not allowed here');
+  if (!isPathNamed(path, allowed)) throw refuse('is not allowed on this server');
   const wanted = resolve(path);
-  if (realPathsOf([wanted]).length === 0) throw refuse('is not on this server');
+  if (realPathsOf([wanted]).length === 0) throw refuse('does not exist on this server');
   const way = wayTo(wanted);
   const outer = realPathsOf(allowed).find(folder =>
     way.some(place => place !== folder && isWithin(place, folder)),
   );
-  if (outer !== undefined) throw refuse(`lies in ${outer}, which services may change`);
+  if (outer !== undefined) throw refuse(`is inside ${outer}, which services may change`);
   const [real] = way;
   if (realPathsOf(sockets).some(socket => isWithin(socket, real))) {
     throw refuse('leads to the socket of a container engine');
@@ -56,7 +56,7 @@ export function allowedPath(
   return real;
 }
 
-/** Where a path ends, and all folders and links on the way, which have a say in that. */
+/** Resolves a path, and also returns every directory and symlink traversed on the way. */
 function wayTo(path: string): readonly [end: string, ...before: string[]] {
   const folder = dirname(path);
   if (folder === path) return [path];
@@ -66,7 +66,7 @@ function wayTo(path: string): readonly [end: string, ...before: string[]] {
   return [...wayTo(resolve(above[0], readlinkSync(place))), place, ...above];
 }
 
-/** Of those that are there. */
+/** Returns the real paths, skipping those that do not exist. */
 const realPathsOf = (paths: readonly string[]): string[] =>
   paths.flatMap(path => {
     try {

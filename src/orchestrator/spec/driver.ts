@@ -1,51 +1,52 @@
 import type { Instance } from '../../machines/services/instance.ts';
 
-/* What runs services on one machine: processes, containers, or nothing but the memory of a test. */
+/* The driver interface. A driver runs services on one machine as processes, containers or mocks. */
 
-/** One start of an instance: whatever is told of it names both. */
+/** Identifies one run of an instance. Every restart has a new epoch. */
 export type Start = { readonly instance: string; readonly epoch: number };
 
-/** What a driver is to run. */
+/** Everything a driver needs to start an instance. */
 export type Work = Start & {
   readonly deployment: string;
   readonly unit: string;
   readonly replica: number;
-  /** As the deployment says it, in the driver's own words. */
+  /** The unit spec as JSON. The agent passes it through without parsing it. */
   readonly content: string;
 };
 
 export type End = {
-  /** It has done what it was to do. */
+  /** Whether the instance completed successfully. */
   readonly isSuccess: boolean;
-  /** With what it ended, and what it had said last. */
+  /** The exit reason, followed by the last lines of the log. */
   readonly message: string;
 };
 
-/** Something that runs. */
+/** A handle to a running instance. */
 export type Running = {
   readonly addresses: Instance['addresses'];
-  /** Resolves once nothing of it runs any more, for whatever reason. */
+  /** Resolves once every process or container of the instance has exited, for any reason. */
   readonly ended: Promise<End>;
-  /** Asks it to end; what does not in its time of grace is killed. */
+  /** Requests a graceful stop, and kills the instance after its grace period. */
   stop(): void;
   kill(): void;
-  /** Undefined while nothing can be said; else what is wrong with it, or '' when it is well. */
+  /** Returns '' if healthy, undefined if not yet known, or else the reason for the failure. */
   check(): Promise<string | undefined>;
 };
 
 export type Driver = {
-  /** Undefined when it can run something here; else why not. */
+  /** Returns the reason the driver is unavailable, or undefined if it can run instances. */
   problem(): Promise<string | undefined>;
-  /** What runs it, for people: asked when there is no problem. */
+  /** Returns the runtime's name and version for display. Called only if the driver is available. */
   version(): Promise<string>;
   /**
-   * All that runs here for this cluster and node, whoever has started it. Rejects when that cannot
-   * be told now.
+   * Lists the running instances of this cluster and node, including those started by earlier
+   * agents. Rejects if the list cannot be determined at the moment.
    */
   found(): Promise<readonly (Start & Running)[]>;
   /**
-   * Rejects when it cannot be started, or is unwanted before it was; nothing of it runs then. From
-   * the call on `found` knows it: the agent may die meanwhile.
+   * Starts an instance. Rejects if the start fails or is aborted, leaving nothing running. From the
+   * moment of the call, `listRunning` must be able to find the instance, because the agent may
+   * crash during the start.
    */
   start(work: Work, isUnwanted: AbortSignal): Promise<Running>;
 };

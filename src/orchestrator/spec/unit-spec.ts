@@ -1,9 +1,9 @@
 import { z } from 'zod';
 
 /*
- * What a deployment says of one unit: the content that its driver is given. It is complete: every
- * volume, network and file that a service uses is in it, and `after` names services of the unit
- * alone.
+ * The unit spec that drivers receive. It is self-contained: it lists every volume, network and file
+ * its services use, and `after` refers only to services in the same unit. Specs are stored as JSON
+ * in the replicated state, so these keys must not be renamed.
  */
 
 const name = z.string().min(1);
@@ -16,18 +16,18 @@ const milliseconds = z
 const words = z.array(z.string());
 
 const healthShape = z.strictObject({
-  /** A program and its arguments; it is well when that ends with 0. */
+  /** The program and its arguments. Exit code 0 means healthy. */
   command: words.min(1),
   intervalMs: milliseconds,
   timeoutMs: milliseconds,
   retries: z.number().int().min(1),
-  /** What fails before that counts for nothing. */
+  /** Start period during which failed checks are not counted. */
   startMs: milliseconds,
 });
 
 const mountShape = z.strictObject({
   kind: z.enum(['volume', 'folder']),
-  /** The volume's name, or a path of the server. */
+  /** A volume name, or a host path if `kind` is 'folder' (a bind mount). */
   source: name,
   target: name,
   isReadOnly: z.boolean(),
@@ -35,15 +35,15 @@ const mountShape = z.strictObject({
 
 export const serviceWorkShape = z.strictObject({
   name,
-  /** Of a container alone. */
+  /** Used only by container drivers. */
   image: name.optional(),
   entrypoint: words.optional(),
-  /** The program and its arguments; no shell reads them. Of a container, it may be left out. */
+  /** The program and its arguments, run without a shell. Empty uses a container's default. */
   command: words.default([]),
   environment: z.record(z.string(), z.string()).default({}),
-  /** On which it is to be reached. */
+  /** The ports that the service exposes. */
   ports: z.array(port).default([]),
-  /** It is not started before these have come so far. */
+  /** Dependencies, each with the condition (`is`) it must reach before this service starts. */
   after: z
     .array(z.strictObject({ service: name, is: z.enum(['started', 'healthy', 'completed']) }))
     .default([]),
@@ -54,14 +54,14 @@ export const serviceWorkShape = z.strictObject({
   workingFolder: name.optional(),
   isReadOnly: z.boolean().default(false),
   hasInit: z.boolean().default(false),
-  /** Folders in memory. */
+  /** Mount points of tmpfs file systems. */
   memoryFolders: words.default([]),
   mounts: z.array(mountShape).default([]),
   networks: words.default([]),
-  /** Secrets and settings: files of the server, from the allowed ones. */
+  /** Secrets and configs: allowed host files, mounted read-only. */
   files: z.array(z.strictObject({ source: name, target: name })).default([]),
   labels: z.record(z.string(), z.string()).default({}),
-  /** What it may take at most; 0: as much as there is. */
+  /** CPU limit in thousandths of a CPU. For this and `memoryMib`, 0 means unlimited. */
   cpuMille: z.number().int().min(0).default(0),
   memoryMib: z.number().int().min(0).default(0),
 });

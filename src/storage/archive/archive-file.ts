@@ -2,21 +2,21 @@ import { type ArchivedBatch, batchOf } from '../../formats/journal-batch.ts';
 import type { FileSystem } from '../fs/file-system.ts';
 import { DamagedFile, FrameReader } from '../fs/frames.ts';
 
-/* One file of the archive: frames, each with a batch and where it stood in the log. */
+/* A journal archive file is a sequence of frames, each holding a batch and its log position. */
 export const archiveMagic = Buffer.from('GRAFTJNL');
 
 export type ArchiveFile = {
   readonly path: string;
-  /** All entries of the log up to this one are here, or in an older file. */
+  /** Every batch up to this log index is in this file or an older one. */
   readonly throughIndex: number;
   readonly firstSeq: number;
   readonly lastSeq: number;
-  /** Stamp of the newest batch, for retention by age. */
+  /** Timestamp of the newest batch, used for age-based retention. */
   readonly wallMs: number;
   readonly sizeBytes: number;
 };
 
-/** All batches of a file. Throws a DamagedFile where it is not what its name says. */
+/** Yields a file's batches. Throws a CorruptFileError unless they cover the range in its name. */
 export async function* batchesIn(
   fileSystem: Pick<FileSystem, 'openToRead'>,
   file: ArchiveFile,
@@ -25,16 +25,16 @@ export async function* batchesIn(
   const opened = await fileSystem.openToRead(path);
   try {
     const reader = new FrameReader(opened, path);
-    await reader.begin(archiveMagic, 'file of entries');
+    await reader.begin(archiveMagic, 'journal archive file');
     let next = firstSeq;
     for (let frame = await reader.next(); frame !== undefined; frame = await reader.next()) {
       const batch = batchOf(frame);
-      if (batch.firstSeq !== next) throw new DamagedFile(`${path} holds other objects`);
+      if (batch.firstSeq !== next) throw new DamagedFile(`${path} has unexpected sequence numbers`);
       yield batch;
       next += batch.count;
     }
-    // A cut between two frames is seen by nothing else.
-    if (next !== lastSeq + 1) throw new DamagedFile(`${path} is cut off`);
+    // Only this check detects a truncation that falls exactly between two frames.
+    if (next !== lastSeq + 1) throw new DamagedFile(`${path} is truncated`);
   } finally {
     await opened.close();
   }

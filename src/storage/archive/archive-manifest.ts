@@ -1,15 +1,15 @@
 import type { ArchiveFloor, MetadataDocument } from '../metadata/metadata-document.ts';
 
-/** Posted objects by their numbers, both ends included. */
+/** An inclusive range of journal sequence numbers. */
 export type SeqRange = { readonly firstSeq: number; readonly lastSeq: number };
 
-/** Where it is kept what the archive holds: in the metadata. */
+/** Persists the range that the archive should contain. Implemented by `Metadata`. */
 export type ArchiveFloorStore = {
   readonly archiveFloor: ArchiveFloor | undefined;
   update(patch: Partial<Pick<MetadataDocument, 'archiveFloor'>>): void;
 };
 
-/** For an archive that is written once, or of which nobody asks what it has lost. */
+/** Creates an in-memory store, for a write-once archive or one that needs no loss detection. */
 export function forgetfulFloor(): ArchiveFloorStore {
   let archiveFloor: ArchiveFloor | undefined;
   return {
@@ -22,7 +22,7 @@ export function forgetfulFloor(): ArchiveFloorStore {
   };
 }
 
-/** What the files (in order) hold if nothing is missing, and what they are known to have held. */
+/** Combines the stored manifest with the sorted files on disk into the archive's expected range. */
 export function floorOf(
   files: readonly (SeqRange & { readonly throughIndex: number })[],
   known: ArchiveFloor | undefined,
@@ -30,14 +30,15 @@ export function floorOf(
   const newest = files.at(-1);
   const lastSeq = Math.max(known?.lastSeq ?? 0, newest?.lastSeq ?? 0);
   const throughIndex = Math.max(known?.throughIndex ?? 0, newest?.throughIndex ?? 0);
-  // One file at most is not noted yet; if it stands apart, what lies between was dropped elsewhere.
+  // At most one file is newer than the manifest. If a gap precedes that file, the server it came
+  // from had already dropped the entries in between, so they do not count as lost.
   const isApart =
     newest !== undefined && known !== undefined && newest.firstSeq > known.lastSeq + 1;
   const firstSeq = isApart ? newest.firstSeq : (known?.firstSeq ?? files[0]?.firstSeq ?? 1);
   return { firstSeq, lastSeq, throughIndex };
 }
 
-/** What is between the ranges (which ascend), and before and behind them, within the whole. */
+/** Returns the parts of `bounds` that the ascending `ranges` do not cover. */
 export function gapsIn(whole: SeqRange, ranges: readonly SeqRange[]): SeqRange[] {
   const gaps: SeqRange[] = [];
   let next = whole.firstSeq;

@@ -15,43 +15,43 @@ import {
 } from './archive-manifest.ts';
 
 /*
- * What people have posted, for as long as it is kept: files of batches, copied out of the log
- * before its beginning is cut off. A file gets its name when it is on the disk, and never changes;
- * the name tells what is in it.
+ * Journal batches are copied to archive files before the log is compacted. A file gets its final
+ * name once it is durable and is immutable from then on. The name encodes the range it contains.
  */
 const writeBytes = mebibyte;
 const temporaryName = 'entries.new';
 const namePattern = /^entries-(\d+)-(\d+)-(\d+)-(\d+)\.jrn$/;
 export const isArchiveName = (name: string): boolean => namePattern.test(name);
-/** Beyond this a file is closed and the next one begun. */
+/** A new file is started once the current one exceeds this size. */
 const fileMaxBytes = 16 * mebibyte;
 
-/** What is kept; undefined: everything. */
+/** Retention limits. Undefined means unlimited. */
 export type Retention = {
   readonly maxBytes: number | undefined;
   readonly maxAgeMs: number | undefined;
 };
 
 /**
- * The posted objects of one server that are no longer in its log. What it should hold is known
- * beside it: a file that is missing or damaged leaves a gap, and never gives others its numbers.
+ * Stores the journal entries that have been compacted out of a server's log. A separate manifest
+ * records the expected range, so a missing or corrupt file shows up as a gap and its sequence
+ * numbers are never reassigned.
  */
 export class JournalArchive {
   readonly #fileSystem: FileSystem;
   readonly #directory: string;
   readonly #store: ArchiveFloorStore;
-  /** Those that are taken to be sound, in order. */
+  /** The files not known to be corrupt, in sequence order. */
   #files: ArchiveFile[];
   #floor: ArchiveFloor;
-  /** Files that were found to be damaged, and why. */
+  /** Maps the path of each corrupt file to its error message. */
   readonly #damaged = new Map<string, string>();
-  /** How far it is known to reach beyond what the name of its newest file says. */
+  /** May exceed the index in the newest file's name, if later log entries carried no batches. */
   #throughIndex = 0;
-  /** From where on those need it who read, and rely on it that nothing of that is dropped. */
+  /** Start positions of active readers. Retention drops nothing at or after them. */
   readonly #holds = new Set<{ readonly fromSeq: number }>();
-  /** One file is written at a time. */
+  /** Serializes writes, so that only one file is written at a time. */
   #adding: Promise<void> = Promise.resolve();
-  /** The file that has no name yet. */
+  /** The temporary file currently being written. */
   #writing: Writing | undefined;
 
   private constructor(
@@ -86,7 +86,7 @@ export class JournalArchive {
     files.sort((a, b) => a.firstSeq - b.firstSeq);
     const archive = new JournalArchive(fileSystem, directory, files, store);
     if (files.length > 0) archive.#keep(archive.#floor);
-    // They were to go when the process died.
+    // Finish any removal that a crash interrupted.
     await archive.#removeBefore(archive.#floor.firstSeq);
     return archive;
   }
@@ -98,22 +98,22 @@ export class JournalArchive {
     }
   }
 
-  /** All posted objects of the log up to this entry are here, or were dropped. */
+  /** Every journal entry up to this log index has been archived or dropped by retention. */
   get throughIndex(): number {
     return Math.max(this.#throughIndex, this.#floor.throughIndex);
   }
 
-  /** Number of the last object that is here, or should be; 0 when there is none. */
+  /** The last sequence number that the archive should contain, or 0 if it is empty. */
   get lastSeq(): number {
     return this.#floor.lastSeq;
   }
 
-  /** Number of the oldest object that is kept, be its file lost; undefined when none ever was. */
+  /** The oldest retained sequence number, even if its file is lost. Undefined for a new archive. */
   get firstSeq(): number | undefined {
     return this.#floor.lastSeq === 0 ? undefined : this.#floor.firstSeq;
   }
 
-  /** Objects that should be here, and are in no file that can be read. */
+  /** Ranges that the archive should contain but that are not in any readable file. */
   get missing(): readonly SeqRange[] {
     return this.lastSeq === 0 ? [] : gapsIn(this.#floor, this.#files);
   }
@@ -126,7 +126,7 @@ export class JournalArchive {
     return this.#files.reduce((sum, { sizeBytes }) => sum + sizeBytes, 0);
   }
 
-  /** Files that cannot be read, by name; and what is missing without one. */
+  /** Names of corrupt files, plus a name pattern for each missing range that has no file. */
   get damagedFiles(): readonly string[] {
     const names = [...this.#damaged.keys()].map(path => basename(path));
     const isNamed = ({ firstSeq, lastSeq }: SeqRange): boolean =>
@@ -139,8 +139,8 @@ export class JournalArchive {
   }
 
   /**
-   * Adds batches that follow what is here, in order; all entries up to `throughIndex` are done.
-   * What is here already (it may have come from another server meanwhile) is left out.
+   * Appends ordered batches and marks the log as archived up to `throughIndex`. Skips batches that
+   * are already present, since they may have been fetched from another server.
    */
   add(batches: AsyncIterable<ArchivedBatch>, throughIndex: number): Promise<void> {
     return this.#inTurn(() => this.#add(batches, throughIndex));
@@ -158,12 +158,15 @@ export class JournalArchive {
     return adding;
   }
 
-  /** A file that was added while the disk was full is not noted yet; of two, one would go. */
+  /**
+   * Retries a manifest update that failed on a full disk. Recovery tolerates one unrecorded file,
+   * but with two it would discard the older.
+   */
   #noteFiles(): void {
     if (this.#files.length > 0) this.#keep(this.#floor);
   }
 
-  /** Whoever sends may break off: what is here of it by then would stay open, and take room. */
+  /** Closes and deletes the temporary file after a failed write or an interrupted source. */
   async #giveUp(): Promise<void> {
     const writing = this.#writing;
     if (writing === undefined) return;
@@ -180,7 +183,8 @@ export class JournalArchive {
       if (batch.firstSeq <= lastSeq) continue;
       if (last !== undefined) demandNext(batch, last);
       const isFull = writing !== undefined && writing.frames.sizeBytes > fileMaxBytes;
-      // A file holds entries whole: else it would say of the last one that all of it is here.
+      // Roll over only between log entries, because the file name claims its last entry is
+      // complete.
       if (isFull && writing !== undefined && last !== undefined && batch.index > last.index) {
         await this.#finishNext(writing, last, last.index);
         writing = undefined;
@@ -196,7 +200,9 @@ export class JournalArchive {
     this.#throughIndex = Math.max(this.#throughIndex, throughIndex);
   }
 
-  /** Nothing from this object on is dropped until the function that is returned was called. */
+  /**
+   * Protects entries from `fromSeq` onward from retention until the returned function is called.
+   */
   hold(fromSeq: number): () => void {
     const hold = { fromSeq };
     this.#holds.add(hold);
@@ -205,7 +211,9 @@ export class JournalArchive {
     };
   }
 
-  /** Objects that follow it are lost: they count as missing here, and the log may be cut. */
+  /**
+   * Advances past lost entries. They are recorded as missing, so the log can still be compacted.
+   */
   skip({ lastSeq, throughIndex }: SeqRange & { readonly throughIndex: number }): Promise<void> {
     return this.#inTurn(() => {
       if (lastSeq > this.lastSeq) this.#keep({ ...this.#floor, lastSeq, throughIndex });
@@ -217,7 +225,7 @@ export class JournalArchive {
     const { firstSeq, lastSeq } = this.#floor;
     const added = await this.#finish(writing, last, throughIndex);
     this.#files.push(added);
-    // What lies between was dropped where this came from, and so is what lies before it.
+    // A gap means that the source server dropped everything before this file, so do the same.
     const isApart = added.firstSeq > lastSeq + 1;
     const { lastSeq: newLastSeq } = added;
     const newFirstSeq = isApart ? added.firstSeq : firstSeq;
@@ -225,12 +233,12 @@ export class JournalArchive {
     if (isApart) await this.#removeBefore(newFirstSeq);
   }
 
-  /** Puts back what is missing: batches of one gap, all of it. Rejects when they do not fit. */
+  /** Repairs one gap. Rejects unless the batches cover it exactly. */
   fill(gap: SeqRange, batches: AsyncIterable<ArchivedBatch>): Promise<void> {
     return this.#inTurn(() => this.#fill(gap, batches));
   }
 
-  /** Adds what follows it, all of it or nothing; unless it has come in another way meanwhile. */
+  /** Atomically appends the range that follows the archive, unless it has been added meanwhile. */
   extend(
     gap: SeqRange & { readonly throughIndex: number },
     batches: AsyncIterable<ArchivedBatch>,
@@ -257,7 +265,7 @@ export class JournalArchive {
       last = batch;
     }
     if (last === undefined || last.firstSeq + last.count - 1 !== gap.lastSeq) {
-      throw new Error(`objects ${gap.firstSeq} to ${gap.lastSeq} did not come whole`);
+      throw new Error(`journal entries ${gap.firstSeq} to ${gap.lastSeq} were not received completely`);
     }
     return this.#finish(writing, last, throughIndex ?? last.index);
   }
@@ -274,24 +282,27 @@ export class JournalArchive {
   }
 
   /**
-   * Batches from the one with object `fromSeq` on, to the end of the archive. Throws a DamagedFile
-   * at the first object that is missing.
+   * Yields batches from the one containing `fromSeq` to the end of the archive. Throws a
+   * CorruptFileError at the first missing entry.
    */
   async *read(fromSeq: number): AsyncGenerator<ArchivedBatch> {
     let next = Math.max(fromSeq, this.#floor.firstSeq);
     for (const file of [...this.#files]) {
       if (file.lastSeq < next) continue;
-      if (file.firstSeq > next) throw new DamagedFile(`the file with object ${next} is missing`);
+      if (file.firstSeq > next) throw new DamagedFile(`the file with journal entry ${next} is missing`);
       for await (const batch of this.readFile(file)) {
         const end = batch.firstSeq + batch.count;
         if (end > fromSeq) yield batch;
         next = Math.max(next, end);
       }
     }
-    if (next <= this.lastSeq) throw new DamagedFile(`the file with object ${next} is missing`);
+    if (next <= this.lastSeq) throw new DamagedFile(`the file with journal entry ${next} is missing`);
   }
 
-  /** All batches of a file. Throws a DamagedFile where it is not what its name says. */
+  /**
+   * Yields a file's batches. If it is corrupt or missing, records that and throws a
+   * CorruptFileError.
+   */
   async *readFile(
     file: ArchiveFile,
     fileSystem: Pick<FileSystem, 'openToRead'> = this.#fileSystem,
@@ -301,7 +312,7 @@ export class JournalArchive {
     } catch (error) {
       const { code } = error as NodeJS.ErrnoException;
       if (!(error instanceof DamagedFile) && code !== 'ENOENT') throw error;
-      // It was dropped meanwhile.
+      // Retention dropped the file during the read, which is not corruption.
       if (!this.#files.includes(file)) throw error;
       this.#damaged.set(file.path, (error as Error).message);
       this.#files = this.#files.filter(one => one !== file);
@@ -309,29 +320,29 @@ export class JournalArchive {
     }
   }
 
-  /** Removes the oldest files that need not be kept any more. */
+  /** Applies the retention limits by removing the oldest files. */
   async drop({ maxBytes, maxAgeMs }: Retention, nowMs: number): Promise<void> {
     const heldSeq = Math.min(...[...this.#holds].map(({ fromSeq }) => fromSeq));
     let bytes = this.sizeBytes;
     let firstSeq: number | undefined;
-    // A leader whose machine slept is behind with its stamps: nothing is older than the newest one.
+    // Timestamps lag after the leader's machine was suspended, so measure age from the newest one.
     const asOfMs = Math.min(nowMs, this.#files.at(-1)?.wallMs ?? nowMs);
-    // The newest file tells how far the archive reaches.
+    // Always keep the newest file, whose name records where the archive ends.
     for (const [place, oldest] of this.#files.slice(0, -1).entries()) {
       const isTooMuch = maxBytes !== undefined && bytes > maxBytes;
       const isTooOld = maxAgeMs !== undefined && asOfMs - oldest.wallMs > maxAgeMs;
-      // What is too much now will still be after the next snapshot.
+      // A file held by a reader can wait: retention runs again after the next snapshot.
       if ((!isTooMuch && !isTooOld) || oldest.lastSeq >= heldSeq) break;
       bytes -= oldest.sizeBytes;
       firstSeq = this.#files[place + 1]?.firstSeq;
     }
     if (firstSeq === undefined) return;
-    // Noted first: a crash in between shall not look like a loss.
+    // Update the manifest first, so that a crash during removal does not look like data loss.
     this.#keep({ ...this.#floor, firstSeq });
     await this.#removeBefore(firstSeq);
   }
 
-  /** The oldest first: a crash leaves no gap. */
+  /** Removes files oldest first, so that a crash leaves no gap. */
   async #removeBefore(firstSeq: number): Promise<void> {
     const { remove, syncDirectory } = this.#fileSystem.inBackground;
     for (let oldest = this.#files[0]; oldest !== undefined; oldest = this.#files[0]) {
@@ -376,7 +387,7 @@ type Writing = {
 
 function demandNext({ firstSeq }: ArchivedBatch, last: ArchivedBatch): void {
   const next = last.firstSeq + last.count;
-  if (firstSeq !== next) throw new Error(`object ${firstSeq} comes in the place of ${next}`);
+  if (firstSeq !== next) throw new Error(`expected journal entry ${next}, but found ${firstSeq}`);
 }
 
 const numbersOf = (name: string): number[] | undefined =>

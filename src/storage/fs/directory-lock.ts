@@ -52,7 +52,7 @@ export function lockDirectory(directory: string, beforeWrite?: () => void): Dire
 export const lockDirectoryForReading = (directory: string): DirectoryLock =>
   acquire(directory, 'shared');
 
-/** What a process that died while it took the lock has left; those of the living stay. */
+/** Removes temporary PID files left by processes that crashed while taking the lock. */
 export function sweepDrafts(directory: string, names: readonly string[]): void {
   for (const name of names) {
     const path = join(directory, name);
@@ -125,7 +125,7 @@ function isHeldBy(owner: Owner, path: string): boolean {
 
 const readOwner = (path: string): Owner | undefined => parse(readIfPresent(path) ?? '');
 
-/** A link is made whole or not at all, so a lock file is never seen half written. */
+/** Creating a hard link is atomic, so the lock file is never seen half written. */
 function tryLink(draft: string, path: string): boolean {
   try {
     linkSync(draft, path);
@@ -147,13 +147,13 @@ function removeIfDead(directory: string, path: string): void {
       `${path} is not a gossip-raft lock file, but that name is reserved; move the file away`,
     );
   }
-  // Moved aside before it is removed: another process may have replaced it since we looked.
+  // Rename before deleting, because another process may have replaced the file since it was read.
   const aside = join(directory, `${draftPrefix}${randomUUID()}`);
   try {
     renameSync(path, aside);
     if (readIfPresent(aside) !== text) linkSync(aside, path);
   } catch {
-    // Somebody else was faster; the next attempt sees the new owner.
+    // Another process won the race. The next attempt sees the new owner.
   }
   rmSync(aside, { force: true });
 }
@@ -188,19 +188,19 @@ function isAlive({ pid, startedAt }: Owner): boolean {
     if ((error as NodeJS.ErrnoException).code === 'ESRCH') return false;
   }
   const { state, startTime } = statOf(pid);
-  // It is dead, and only its parent has not asked for its exit code yet.
+  // A zombie has exited but has not been reaped by its parent yet.
   if (state === 'Z' || state === 'X') return false;
-  // The same number may have been given to another process since.
+  // Compare start times, because the PID may have been reused.
   return startTime === undefined || startedAt === '' || startTime === startedAt;
 }
 
 /**
- * What a process does, and when it was started, in ticks since boot; undefined where the system
- * does not tell.
+ * Reads a process's state and its start time in ticks since boot. Both are undefined if /proc does
+ * not provide them.
  */
 function statOf(pid: number): { readonly state?: string; readonly startTime?: string } {
   const stat = readIfPresent(`/proc/${pid}/stat`);
-  // The name before it may hold anything, parentheses too.
+  // The program name may contain any character, including parentheses.
   const fields = stat?.slice(stat.lastIndexOf(')') + 2).split(' ') ?? [];
   const [state, startTime] = [fields[0], fields[19]];
   return state === undefined || startTime === undefined ? {} : { state, startTime };

@@ -2,35 +2,37 @@ import { join } from 'node:path';
 import { mebibyte } from '../../common/types.ts';
 import { FailedSync, type FileSystem, type LogFile } from './file-system.ts';
 
-/** Two files, so that votes still find room when the log has used up its own reserve. */
+/** The log and the metadata have separate reserves, so votes persist after the log's is used up. */
 const logReserveName = 'reserve';
 const metadataReserveName = 'reserve-metadata';
 const metadataReserveBytes = mebibyte / 4;
-/** On a small disk the reserve takes no more than this fraction of it. */
+/** On a small disk, the reserve is capped at this fraction of the capacity. */
 const reserveFraction = 1 / 20;
-/** Below this much free space a start gives up the log's reserve. */
+/** Startup releases the log's reserve if free space is below this. */
 const startBytes = mebibyte / 2;
 const pollMs = 1000;
-/** A quota does not show what it leaves: after a failure so many polls pass before a retry. */
+/**
+ * Polls to wait after a failed refill. Free space under a quota is invisible until a write fails.
+ */
 const refillRestLooks = 10;
 const warnAbove = 0.8;
 const warnAgainBelow = 0.75;
 
 export type DiskSpaceListener = {
-  /** More than 80 % of the disk is in use. */
+  /** Called when disk usage reaches 80%. */
   filling(usedFraction: number): void;
-  /** From now on new writes are refused, or accepted again. */
+  /** Called when the server starts or stops rejecting new writes for lack of space. */
   full(isFull: boolean): void;
 };
 
-/** The disk, or a quota, has no room. The same write may succeed later. */
+/** Returns true for a full disk or an exceeded quota, after which a write may safely be retried. */
 export const isOutOfRoom = (error: unknown): boolean =>
   ['ENOSPC', 'EDQUOT'].includes((error as NodeJS.ErrnoException).code ?? '') &&
   !(error instanceof FailedSync);
 
 /**
- * Watches the room on the disk. New writes are refused while there is still some left, and two
- * reserve files hold room for what must not fail then: votes, and entries already on their way.
+ * Monitors free disk space. New writes are rejected before the disk is completely full, and two
+ * reserve files hold space for writes that must still succeed: votes and entries already in flight.
  */
 export class DiskSpace {
   readonly #directory: string;
@@ -52,13 +54,13 @@ export class DiskSpace {
     return this.#isFull;
   }
 
-  /** Called before a start writes anything: the reserve may be used for that, too. */
+  /** Releases the log's reserve if startup needs the space. Call this before the first write. */
   makeRoomToStart(): void {
     const { freeBytes } = this.#fileSystem.spaceOf(this.#directory);
     if (freeBytes < startBytes) this.#release(logReserveName);
   }
 
-  /** The same disk; a write that finds no room is repeated once the reserve is released. */
+  /** Wraps the file system so that an out-of-space write releases a reserve and is retried once. */
   withReserve(): FileSystem {
     const fileSystem = this.#fileSystem;
     return {
@@ -86,7 +88,7 @@ export class DiskSpace {
     };
     return {
       write,
-      // Where it finds no room, the log tries `write`.
+      // No retry is needed here: if this runs out of space, the log falls back to `write`.
       writeThrough: (buffer, offset) => file.writeThrough(buffer, offset),
       read: (buffer, offset) => file.read(buffer, offset),
       datasync: () => file.datasync(),
@@ -96,12 +98,12 @@ export class DiskSpace {
     };
   }
 
-  /** Polls from now on, once at once. */
+  /** Checks the disk now and then periodically. */
   async start(listener: DiskSpaceListener): Promise<void> {
     await this.#look(listener);
     const next = (): void => {
       this.#timer = setTimeout(() => {
-        // A disk that cannot even be asked says so with the next write.
+        // Ignore a failed poll. The next write will report a broken disk.
         this.#look(listener)
           .catch(() => undefined)
           .finally(() => {
@@ -122,10 +124,10 @@ export class DiskSpace {
     const { freeBytes, totalBytes } = this.#fileSystem.spaceOf(this.#directory);
     this.#warn(1 - freeBytes / totalBytes, listener);
     const missingBytes = this.#missing().reduce((sum, { sizeBytes }) => sum + sizeBytes, 0);
-    // Ask for more than the reserve needs: otherwise the disk would be full again at once.
+    // Require extra headroom, or refilling the reserve would make the disk full again.
     const looksFree = freeBytes > missingBytes + 1.5 * this.#reserveBytes;
     const hasRoom = looksFree && (missingBytes === 0 || (await this.#fill()));
-    // Without its reserve a server is short of room, whatever the disk shows just after a start.
+    // A missing reserve counts as low space: releasing it at startup makes the disk look freer.
     const isShort = freeBytes < this.#reserveBytes || missingBytes > 0;
     const isFull = !hasRoom && (this.#isFull || isShort);
     if (isFull === this.#isFull) return;
@@ -149,7 +151,7 @@ export class DiskSpace {
     return wanted.filter(({ name }) => !names.includes(name));
   }
 
-  /** Returns whether the reserve is complete: a quota may leave less room than the disk has. */
+  /** Recreates missing reserves. Returns false if space runs out, for example under a quota. */
   async #fill(): Promise<boolean> {
     this.#restLooks -= 1;
     if (this.#restLooks > 0) return false;
@@ -169,14 +171,14 @@ export class DiskSpace {
       await rename(path, join(this.#directory, name));
       return true;
     } catch (error) {
-      // A part of the reserve would only use up the last of the room.
+      // Delete the partial file, which would only consume the remaining space.
       await remove(path).catch(() => undefined);
       if (!isOutOfRoom(error)) throw error;
       return false;
     }
   }
 
-  /** Writes the zeros: a sparse file would reserve nothing. */
+  /** Writes real zeros, because a sparse file would reserve no space. */
   async #writeZeros(path: string, sizeBytes: number): Promise<void> {
     const file = await this.#fileSystem.openLogFile(path);
     try {
@@ -189,7 +191,7 @@ export class DiskSpace {
     }
   }
 
-  /** Returns whether there was a reserve to give up. */
+  /** Deletes a reserve file. Returns false if it was already released. */
   #release(name: string): boolean {
     if (!this.#names().includes(name)) return false;
     this.#fileSystem.remove(join(this.#directory, name));
@@ -200,7 +202,7 @@ export class DiskSpace {
     try {
       return this.#fileSystem.list(this.#directory);
     } catch {
-      // At the first start there is no directory yet.
+      // The directory does not exist yet on the first start.
       return [];
     }
   }

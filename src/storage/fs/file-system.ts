@@ -2,11 +2,11 @@ import * as fs from 'node:fs';
 import { copyFile, type FileHandle, open, rename, rm } from 'node:fs/promises';
 import { dirname } from 'node:path';
 
-/** An open file for the log: only what the log needs, so that a test can break each of it. */
+/** An open file. The interface is minimal so that tests can inject a fault into every operation. */
 export type LogFile = {
-  /** Writes all of the buffer at the offset, or fails. */
+  /** Writes the entire buffer at the offset, or rejects. */
   write(buffer: Uint8Array, offset: number): Promise<void>;
-  /** The same, and these bytes are on the disk when it resolves. Earlier writes may not be. */
+  /** Like `write`, but these bytes are durable on completion. Earlier writes may not be. */
   writeThrough(buffer: Uint8Array, offset: number): Promise<void>;
   read(buffer: Uint8Array, offset: number): Promise<number>;
   datasync(): Promise<void>;
@@ -16,38 +16,41 @@ export type LogFile = {
 };
 
 /**
- * The disk as the stores see it. Whatever must survive a power cut goes through here; tests put a
- * disk in its place that fails, or kills the process, at the n-th call.
+ * The file system used by the storage layer. All durable writes go through it, so tests can
+ * substitute one that fails or simulates a crash at the nth call.
  */
 export type FileSystem = {
-  /** To read and write; made, if it is not there. */
+  /** Opens a file for reading and writing, creating it if necessary. */
   openLogFile(path: string): Promise<LogFile>;
-  /** Fails when it is not there. */
+  /** Rejects if the file does not exist. */
   openToRead(path: string): Promise<LogFile>;
   list(directory: string): readonly string[];
   readTextIfPresent(path: string): string | undefined;
-  /** Makes the entries of a directory durable: a new or renamed file is else lost with its name. */
+  /** Fsyncs a directory. Until then, a created or renamed file can be lost in a power failure. */
   syncDirectory(directory: string): void;
   writeAndSync(path: string, text: string): void;
   rename(from: string, to: string): void;
   remove(path: string): void;
-  /** May be there already. */
+  /** Succeeds if the directory already exists. */
   makeDirectory(path: string): void;
-  /** Of the disk that the path is on; or of the nearest folder above it that is there. */
+  /** Reports the space on the disk that holds the path or its nearest existing ancestor. */
   spaceOf(path: string): { readonly freeBytes: number; readonly totalBytes: number };
-  /** As above, without holding up the process: for large files, whose removal takes a while. */
+  /** Asynchronous variants, for operations on large files that would block the event loop. */
   readonly inBackground: {
     syncDirectory(directory: string): Promise<void>;
     rename(from: string, to: string): Promise<void>;
     remove(path: string): Promise<void>;
-    /** With all that is in it. */
+    /** Removes a directory recursively. */
     removeDirectory(path: string): Promise<void>;
-    /** Durable when done, except for the name. */
+    /** Copies and fsyncs a file. The caller must still sync the directory. */
     copy(from: string, to: string): Promise<void>;
   };
 };
 
-/** After a failed sync the pages count as clean: a second one would lie, so it is never retried. */
+/**
+ * A failed fsync, which must never be retried: the kernel marks the pages clean, so a second fsync
+ * would falsely report success.
+ */
 export class FailedSync extends Error {
   override readonly name = 'FailedSync';
   readonly code: string | undefined;
@@ -58,7 +61,7 @@ export class FailedSync extends Error {
   }
 }
 
-/** Syncs the file. Throws a FailedSync. */
+/** Syncs the file, wrapping any failure in an FsyncError. */
 export const syncOnce = (file: LogFile): Promise<void> =>
   file.datasync().catch((error: Error) => {
     throw new FailedSync(error);
@@ -68,14 +71,15 @@ async function writeAll(handle: FileHandle, buffer: Uint8Array, offset: number):
   let done = 0;
   while (done < buffer.length) {
     const { bytesWritten } = await handle.write(buffer, done, buffer.length - done, offset + done);
-    if (bytesWritten === 0) throw new Error('the disk took no byte of a write');
+    if (bytesWritten === 0) throw new Error('the write failed: 0 bytes were written');
     done += bytesWritten;
   }
 }
 
 /**
- * The same file with O_DSYNC, whatever has become of its name; undefined where that cannot be had.
- * Only on Linux: on macOS such a write ends in the drive's cache, which `datasync` flushes.
+ * Reopens a file with O_DSYNC, even if it was renamed, or returns undefined if that is not
+ * possible. Linux only: on macOS such a write reaches only the drive's cache, which `datasync`
+ * flushes.
  */
 async function reopenWithDsync({ fd }: FileHandle): Promise<FileHandle | undefined> {
   if (process.platform !== 'linux') return undefined;
@@ -144,7 +148,7 @@ function syncPath(path: string, flags: string): void {
   }
 }
 
-/** The real disk. */
+/** The production implementation, backed by `node:fs`. */
 export const nodeFileSystem: FileSystem = {
   async openLogFile(path) {
     const flags = fs.constants.O_RDWR | fs.constants.O_CREAT;

@@ -4,13 +4,13 @@ import { mebibyte } from '../../common/types.ts';
 import type { LogFile } from './file-system.ts';
 
 /*
- * A file of frames: eight bytes of magic, then a length, a checksum and a payload each. Every
- * checksum is chained to the one before, so a file whose parts were exchanged is noticed, too.
+ * Framed file format: eight magic bytes, then frames of length, checksum and payload. Each checksum
+ * is chained to the previous one, so reordered frames are detected too.
  */
 const frameHeaderBytes = 8;
 const readBytes = mebibyte;
 
-/** A file that is damaged, or is not one of our files; the message says where. */
+/** Thrown when a file is corrupt or not of the expected type. */
 export class DamagedFile extends Error {
   override readonly name = 'DamagedFile';
 }
@@ -19,7 +19,7 @@ export class FrameWriter {
   frameCount = 0;
   sizeBytes = 0;
   readonly #file: LogFile;
-  /** The same memory for all writes: new buffers would make the garbage collector run. */
+  /** Reused for every write to avoid garbage collection pressure. */
   readonly #waiting = new ByteWriter();
   readonly #header = Buffer.alloc(frameHeaderBytes);
   #crc = 0;
@@ -46,7 +46,7 @@ export class FrameWriter {
     this.frameCount += 1;
   }
 
-  /** Nothing is added until it is done. */
+  /** Writes the buffered frames. Do not call `add` until this resolves. */
   async flush(): Promise<void> {
     const bytes = this.#waiting.finish();
     await this.#file.write(bytes, this.sizeBytes);
@@ -71,40 +71,40 @@ export class FrameReader {
 
   async begin(magic: Uint8Array, what: string): Promise<void> {
     const start = await this.#take(magic.length);
-    if (start?.equals(magic) !== true) throw new DamagedFile(`${this.#path} is no ${what}`);
+    if (start?.equals(magic) !== true) throw new DamagedFile(`${this.#path} is not a ${what}`);
   }
 
-  /** The payload of the next frame; undefined at the end of the file. */
+  /** Returns the next frame's payload, or undefined at the end of the file. */
   async next(): Promise<Buffer | undefined> {
     const header = await this.#take(frameHeaderBytes);
     if (header === undefined) return undefined;
     const sizeBytes = header.readUInt32LE(0);
-    // A damaged length must not cost memory.
+    // Check against the file size, so that a corrupt length cannot cause a huge allocation.
     this.#fileBytes ??= await this.#file.sizeBytes();
     const isWithin = sizeBytes <= this.#fileBytes;
     const payload = isWithin ? await this.#take(sizeBytes) : undefined;
-    if (payload === undefined) throw new DamagedFile(`${this.#path} is cut off`);
+    if (payload === undefined) throw new DamagedFile(`${this.#path} is truncated`);
     this.#crc = crc32(payload, this.#crc);
     if (this.#crc !== header.readUInt32LE(4)) {
-      throw new DamagedFile(`${this.#path} is damaged in frame ${this.frameCount}`);
+      throw new DamagedFile(`${this.#path} is corrupt in frame ${this.frameCount}`);
     }
     this.frameCount += 1;
     return payload;
   }
 
-  /** Nothing follows, not even a part of a frame. */
+  /** Returns true if no bytes remain, not even a partial frame. */
   async isAtEnd(): Promise<boolean> {
     return (await this.#take(1)) === undefined;
   }
 
-  /** The next `sizeBytes` bytes; undefined when the file ends first. */
+  /** Consumes `sizeBytes` bytes. Returns undefined if the file ends first. */
   async #take(sizeBytes: number): Promise<Buffer | undefined> {
     while (this.#buffer.length < sizeBytes) {
       const both = Buffer.allocUnsafeSlow(Math.max(readBytes, sizeBytes));
       const keptBytes = this.#buffer.copy(both);
       const more = both.subarray(keptBytes);
       const count = await this.#file.read(more, this.#offset).catch((error: Error) => {
-        // A sector that the disk cannot read is as lost as one with other bytes in it.
+        // Treat an unreadable sector like a corrupt one.
         const isLost = (error as NodeJS.ErrnoException).code === 'EIO';
         throw isLost ? new DamagedFile(`${this.#path} cannot be read (${error.message})`) : error;
       });

@@ -2,18 +2,18 @@ import { basename, join } from 'node:path';
 import type { FileSystem } from './file-system.ts';
 
 /*
- * What a server would have to remove although somebody may want it back (a log that is damaged, or
- * entries that were committed) goes into a folder of its own, for people.
+ * Files that the server can no longer use but an operator may want to recover, such as a corrupt
+ * log or removed committed entries, go to a quarantine directory instead of being deleted.
  */
 const namePattern = /^damaged-\d{4}-\d\d-\d\dT\d\d-\d\d-\d\d\.\d{3}Z$/;
 export const isQuarantineName = (name: string): boolean => namePattern.test(name);
-/** Older ones go: a disk that damages a file a day shall not fill up with them. */
+/** Older quarantine directories are deleted, so recurring corruption cannot fill the disk. */
 const foldersMax = 4;
 
-/** Files that go aside together, and how: moved, or copied because they are in use. */
+/** A file to quarantine. It is copied instead of moved if it remains in use. */
 export type Aside = { readonly path: string; readonly isCopied: boolean };
 
-/** Puts the files into a new folder of the directory, durably, and returns its path. */
+/** Durably places the files in a new quarantine directory and returns its path. */
 export async function setAside(
   fileSystem: FileSystem,
   directory: string,

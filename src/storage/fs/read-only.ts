@@ -3,7 +3,10 @@ import type { FileSystem, LogFile } from './file-system.ts';
 const nothing = (): undefined => undefined;
 const nothingYet = (): Promise<void> => Promise.resolve();
 
-/** The disk for somebody who only looks: whatever a store mends at its start, it mends in vain. */
+/**
+ * Wraps a file system to discard all writes, so that opening a store for inspection repairs
+ * nothing.
+ */
 export function readOnly(fileSystem: FileSystem): FileSystem {
   const openToRead = async (path: string): Promise<LogFile> => {
     const file = await fileSystem.openToRead(path);

@@ -1,15 +1,14 @@
 import type { FileSystem, LogFile } from './file-system.ts';
 
-/** Shorter waits are added up until they are worth a timer. */
+/** Shorter delays accumulate until they are worth a timer. */
 const waitMinMs = 20;
 
 /**
- * Limits reading to a number of bytes per second, however fast the disk is. It waits for as long as
- * that many bytes may take, in addition to the time that the read itself took: so the real rate is
- * below the limit, never above it.
+ * Limits the read rate. The delay is added to the time that each read takes, so the actual rate
+ * always stays below the limit.
  */
 export class Pace {
-  /** May be changed at any time. */
+  /** The rate limit, which may be changed at any time. */
   bytesPerSecond: number;
   readonly #wait: (ms: number) => Promise<unknown>;
   #owedMs = 0;
@@ -19,7 +18,7 @@ export class Pace {
     this.#wait = wait;
   }
 
-  /** Resolves when the next read may begin, after one of `bytes`. */
+  /** Accounts for a completed read and resolves when the next one may start. */
   async took(bytes: number): Promise<void> {
     this.#owedMs += (1000 * bytes) / this.bytesPerSecond;
     if (this.#owedMs < waitMinMs) return;
@@ -29,7 +28,7 @@ export class Pace {
   }
 }
 
-/** The same files; each read resolves only when the pace allows the next one. */
+/** Wraps a file system so that all reads go through the throttle. */
 export const paced = (
   fileSystem: Pick<FileSystem, 'openToRead'>,
   pace: Pace,

@@ -1,24 +1,24 @@
 import type { FileSystem, LogFile } from '../fs/file-system.ts';
 import { encodeSegmentHeader, RecordReader, segmentHeaderBytes } from './segment.ts';
 
-/** How far a file of the log is durable, at some moment. */
+/** The durable prefix of a segment at one point in time. */
 export type DurableFile = {
   readonly path: string;
   readonly directoryId: string;
   readonly firstIndex: number;
-  /** Nothing of what lies before is written any more. */
+  /** Appends no longer modify the bytes before this offset. */
   readonly endOffset: number;
 };
 
-/** Damage in a file of the log of a server that runs. */
+/** Corruption found in a segment while the server is running. */
 export type LogDamage = {
   readonly path: string;
   readonly why: string;
-  /** Where the next file begins; undefined: it is the newest one. */
+  /** First index of the next segment, or undefined if this is the newest. */
   readonly nextFirstIndex: number | undefined;
 };
 
-/** What is wrong with a file, as far as it was durable; undefined: nothing. */
+/** Verifies a segment's durable prefix. Returns a description of the first problem, if any. */
 export async function findLogDamage(
   fileSystem: Pick<FileSystem, 'openToRead'>,
   durable: DurableFile,
@@ -28,7 +28,7 @@ export async function findLogDamage(
     return await readAll(file, durable).finally(() => file.close());
   } catch (error) {
     if ((error as NodeJS.ErrnoException).code !== 'ENOENT') throw error;
-    return 'it is missing';
+    return 'the file is missing';
   }
 }
 
@@ -39,7 +39,7 @@ async function readAll(
   const header = Buffer.alloc(segmentHeaderBytes);
   await file.read(header, 0);
   if (!header.equals(encodeSegmentHeader(firstIndex, directoryId))) {
-    return 'its beginning is damaged';
+    return 'the header is invalid';
   }
   const reader = new RecordReader({ file, endOffset });
   let index = firstIndex;
@@ -50,7 +50,7 @@ async function readAll(
       record?.previousCrc === previousCrc &&
       (record.type === 'mark' || record.entry.index === index);
     if (record === undefined || !isNext) {
-      return `it is corrupt at byte ${offset}, in entry ${index}`;
+      return `invalid record at byte ${offset}, in entry ${index}`;
     }
     if (record.type === 'entry') index += 1;
     previousCrc = record.crc;

@@ -3,17 +3,17 @@ import type { Entry } from '../../consensus/state/types.ts';
 import { encodeEntry, recordBytes } from './record.ts';
 import { noteCheckpoint, type Segment } from './segment.ts';
 
-/** More than is kept for the next group. */
+/** Larger buffers are not retained for reuse. */
 const keptMaxBytes = mebibyte;
 
 /**
- * Puts the records of many entries into one buffer, which the next group uses again: new ones would
- * have to be filled with zeros, and make the garbage collector run for memory outside its heap.
+ * Encodes the entries of a group commit into one reusable buffer. Fresh buffers would need zeroing,
+ * and their off-heap memory would trigger garbage collection.
  */
 export class GroupEncoder {
   #buffer = Buffer.alloc(0);
 
-  /** What continues the segment, valid until the next group, and the crc of its last record. */
+  /** Returns the bytes to append, valid until the next call, and the CRC of the last record. */
   encode(
     segment: Segment,
     entries: readonly Entry[],

@@ -6,25 +6,27 @@ import type { RecoveredLog } from '../log-store.ts';
 /** The newest snapshot of a data directory. */
 export type SnapshotMark = {
   readonly position: Position;
-  /** It came from another server: then the log of this one need not reach so far. */
+  /**
+   * Whether the snapshot came from another server, in which case the local log may end before it.
+   */
   readonly isFetched: boolean;
 };
 
 export type LogBase = {
   readonly base: Position;
-  /** Nothing of the log is of use: it begins anew behind the snapshot. */
+  /** Whether the existing log must be discarded and restarted after the snapshot. */
   readonly isAnew: boolean;
 };
 
-/** A log without gap that begins at entry 1, or at the latest behind the newest snapshot. */
+/** A contiguous log that starts no later than the entry after the newest snapshot. */
 type Extent = Pick<RecoveredLog, 'runs' | 'lastIndex'> & {
-  /** Of the first file; undefined when there is none. */
+  /** First index of the oldest segment, or undefined if there are no segments. */
   readonly firstIndex: LogIndex | undefined;
 };
 
 const noSnapshot: SnapshotMark = { position: noPosition, isFetched: false };
 
-/** Where a log begins whose files have been read, beside the newest snapshot. */
+/** Determines the base position of a recovered log, given the newest snapshot. */
 export function logBase(log: Extent, snapshot: SnapshotMark = noSnapshot): LogBase {
   const { position } = snapshot;
   if (!reaches(log, position)) return { base: position, isAnew: true };
@@ -32,12 +34,12 @@ export function logBase(log: Extent, snapshot: SnapshotMark = noSnapshot): LogBa
   if (firstIndex === undefined || firstIndex === 1) return { base: noPosition, isAnew: false };
   if (firstIndex === position.index + 1) return { base: position, isAnew: false };
   const [first] = runs;
-  assert(first !== undefined, 'a log that reaches a snapshot has entries');
-  // Of what lies before it, nothing is known but that the snapshot holds it.
+  assert(first !== undefined, 'a log that reaches a snapshot must have entries');
+  // The term of the preceding entry is unknown, so the first entry itself becomes the base.
   return { base: { term: first.term, index: firstIndex }, isAnew: false };
 }
 
-/** Does the log hold the snapshot's last entry, or begin behind it? */
+/** Returns true if the log contains the snapshot's last entry or starts right after it. */
 export function reaches(
   { runs, firstIndex, lastIndex }: Extent,
   { term, index }: Position,

@@ -4,15 +4,15 @@ import type { Entry } from '../../consensus/state/types.ts';
 import { recordBytes } from './record.ts';
 
 /**
- * The newest entries of a log, in memory: all that are not on the disk yet, and of the others as
- * many as `maxBytes` allows.
+ * In-memory cache of the newest log entries. It holds every entry that is not yet durable, and as
+ * many durable ones as `maxBytes` allows.
  */
 export class LogTail {
   readonly #maxBytes: number;
   readonly #entries: Entry[] = [];
   #bytes = 0;
   #lastIndex: number;
-  /** Entries up to here may be forgotten. */
+  /** Entries up to this index may be evicted. */
   #releasedIndex: number;
 
   constructor(lastIndex: number, maxBytes: number) {
@@ -25,7 +25,7 @@ export class LogTail {
     return this.#lastIndex;
   }
 
-  /** The oldest entry that is still here; one beyond the last when there is none. */
+  /** Index of the oldest cached entry, or `lastIndex + 1` if the cache is empty. */
   get firstIndex(): number {
     return this.#entries[0]?.index ?? this.#lastIndex + 1;
   }
@@ -39,14 +39,14 @@ export class LogTail {
   }
 
   push(entry: Entry): void {
-    assert(entry.index === this.#lastIndex + 1, 'the tail has no gap');
+    assert(entry.index === this.#lastIndex + 1, 'the log tail must have no gaps');
     this.#entries.push(entry);
     this.#bytes += recordBytes(entry);
     this.#lastIndex = entry.index;
     this.#trim();
   }
 
-  /** Gives the entries from `fromIndex` on bytes of their own: theirs will be overwritten. */
+  /** Copies the payloads from `fromIndex` onward, because their backing buffer will be reused. */
   copyFrom(fromIndex: number): void {
     for (const [place, entry] of this.#entries.entries()) {
       if (entry.index < fromIndex) continue;
@@ -54,7 +54,7 @@ export class LogTail {
     }
   }
 
-  /** Entries up to `index` are on the disk. */
+  /** Marks entries up to `index` as durable and therefore evictable. */
   release(index: number): void {
     this.#releasedIndex = index;
     this.#trim();
@@ -69,7 +69,7 @@ export class LogTail {
     this.#releasedIndex = Math.min(this.#releasedIndex, this.#lastIndex);
   }
 
-  /** Forgets all entries; the next one follows `lastIndex`. */
+  /** Clears the cache. The next entry follows `lastIndex`. */
   reset(lastIndex: number): void {
     this.#entries.length = 0;
     this.#bytes = 0;
@@ -77,7 +77,7 @@ export class LogTail {
     this.#releasedIndex = lastIndex;
   }
 
-  /** Undefined when the first entry of the range is no longer in memory. */
+  /** Returns undefined if the first entry of the range has been evicted. */
   read(range: { fromIndex: number; throughIndex: number; maxBytes: number }): Entry[] | undefined {
     if (range.fromIndex > Math.min(this.#lastIndex, range.throughIndex)) return [];
     const first = this.#entries[0];
@@ -87,7 +87,7 @@ export class LogTail {
     return this.#entries.slice(begin, Math.min(end, range.throughIndex - first.index + 1));
   }
 
-  /** Waits for twice the allowed bytes, so that forgetting costs nothing per entry. */
+  /** Evicts only at twice the limit, which keeps the amortized cost per entry constant. */
   #trim(): void {
     if (this.#bytes <= 2 * this.#maxBytes) return;
     let count = 0;

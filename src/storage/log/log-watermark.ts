@@ -1,17 +1,18 @@
 import { isDeepStrictEqual } from 'node:util';
 import type { LogFloor, MetadataDocument } from '../metadata/metadata-document.ts';
 
-/** Where the floor is kept: in the metadata. */
+/** Persists the log watermark (`logFloor`). Implemented by `Metadata`. */
 export type FloorStore = {
   readonly logFloor: LogFloor | undefined;
   update(patch: Partial<Pick<MetadataDocument, 'logFloor' | 'isRecovering'>>): void;
 };
 
 /**
- * What the log holds for certain, on the disk beside it. A log that holds less has lost something.
+ * Maintains the watermark: a separately persisted record of the range that the log certainly
+ * contains. A log that falls short of it has lost data.
  *
- * It may say less than there is, and never more, whenever the power fails: it is raised after the
- * log has grown, and lowered before anything is removed.
+ * After any power failure, the watermark may understate the log but never overstate it. It is
+ * therefore raised after the log grows and lowered before anything is removed.
  */
 export class LogFloorKeeper {
   readonly #store: FloorStore;
@@ -20,37 +21,37 @@ export class LogFloorKeeper {
     this.#store = store;
   }
 
-  /** As it was found; undefined in a directory from before floors were kept. */
+  /** The stored watermark. Undefined in a data directory that predates watermarks. */
   get found(): LogFloor | undefined {
     return this.#store.logFloor;
   }
 
-  /** All of it is on the disk. */
+  /** Persists a watermark. Everything it covers must already be durable. */
   set(floor: LogFloor): void {
     if (!isDeepStrictEqual(this.#store.logFloor, floor)) this.#store.update({ logFloor: floor });
   }
 
-  /** A new file is on the disk, name included, and so is everything before it. */
+  /** Call once a new segment, its directory entry and all earlier entries are durable. */
   rolled(segments: readonly { readonly firstIndex: number }[]): void {
     const newestFirstIndex = segments.at(-1)?.firstIndex ?? 0;
     const firstIndex = segments[0]?.firstIndex ?? 0;
     this.set({ firstIndex, newestFirstIndex, durableIndex: newestFirstIndex - 1 });
   }
 
-  /** Everything up to here is on the disk. */
+  /** Records that all entries up to `durableIndex` are durable. */
   held(durableIndex: number): void {
     const floor = this.#store.logFloor;
     if (floor !== undefined && durableIndex > floor.durableIndex)
       this.set({ ...floor, durableIndex });
   }
 
-  /** Files that begin before this index are to go. */
+  /** Call before deleting the segments that start before `firstIndex`. */
   beforeCompaction(firstIndex: number): void {
     const floor = this.#store.logFloor;
     if (floor !== undefined && firstIndex > floor.firstIndex) this.set({ ...floor, firstIndex });
   }
 
-  /** Entries from this one on are to go. */
+  /** Call before removing the entries from `fromIndex` onward. */
   beforeCut(fromIndex: number, segments: readonly { readonly firstIndex: number }[]): void {
     const floor = this.#store.logFloor;
     if (floor === undefined) return;
@@ -62,7 +63,7 @@ export class LogFloorKeeper {
     });
   }
 
-  /** All files are to go: a durable snapshot holds everything up to the base. */
+  /** Call before deleting all segments. A durable snapshot must cover the log up to `baseIndex`. */
   beforeClear(baseIndex: number): void {
     this.set({ firstIndex: baseIndex + 1, newestFirstIndex: 0, durableIndex: baseIndex });
   }

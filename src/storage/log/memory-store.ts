@@ -4,7 +4,7 @@ import type { Entry, LogIndex, Position, Term } from '../../consensus/state/type
 import type { LogStore, LogStoreListener, RecoveredLog } from '../log-store.ts';
 import { recordBytes } from './record.ts';
 
-/** Entries without gap, and the position before the first of them. */
+/** Contiguous entries and the position that precedes them. */
 export type LogContent = { readonly base: Position; readonly entries: readonly Entry[] };
 
 export const emptyLog: LogContent = {
@@ -18,8 +18,8 @@ type Pending =
   | { readonly type: 'reset'; readonly base: Position };
 
 /**
- * The log's contract in memory, with a disk whose owner decides when writes become durable and
- * what a crash leaves of them. For tests and for the simulator: no timers, no chance of its own.
+ * A deterministic in-memory `LogStore` for tests and the simulator. The caller decides when writes
+ * become durable and which of them survive a crash.
  */
 export class MemoryStore implements LogStore {
   readonly #listener: LogStoreListener;
@@ -30,7 +30,7 @@ export class MemoryStore implements LogStore {
   #pending: Pending[] = [];
   #generation = 0;
 
-  /** `disk` is what an earlier life of the store has left. */
+  /** `disk` is the durable content left by the store before a restart. */
   constructor(listener: LogStoreListener, disk: LogContent = emptyLog) {
     this.#listener = listener;
     this.#base = disk.base;
@@ -47,7 +47,7 @@ export class MemoryStore implements LogStore {
     return (this.#base.index + this.#entries.length) as LogIndex;
   }
 
-  /** What would survive a power cut now. */
+  /** The content that would survive a power failure now. */
   get durable(): LogContent {
     return { base: this.#diskBase, entries: this.#disk };
   }
@@ -59,7 +59,7 @@ export class MemoryStore implements LogStore {
   append(entries: readonly Entry[], logGeneration: number): void {
     this.#generation = logGeneration;
     for (const entry of entries) {
-      assert(entry.index === this.lastIndex + 1, 'the log has no gap');
+      assert(entry.index === this.lastIndex + 1, 'the log must have no gaps');
       this.#entries.push(entry);
       this.#pending.push({ type: 'append', entry });
     }
@@ -78,10 +78,10 @@ export class MemoryStore implements LogStore {
     this.#pending.push({ type: 'reset', base });
   }
 
-  /** Lets go of the beginning, up to and including `baseIndex`, on the disk at once. */
+  /** Removes the entries up to and including `baseIndex`. The removal is durable immediately. */
   compact(baseIndex: number): void {
     const last = this.#disk[baseIndex - 1 - this.#diskBase.index];
-    assert(last !== undefined, 'only what is on the disk is cut off');
+    assert(last !== undefined, 'only durable entries can be compacted');
     const base = { term: last.term, index: last.index };
     this.#disk.splice(0, baseIndex - this.#diskBase.index);
     this.#entries.splice(0, baseIndex - this.#base.index);
@@ -108,7 +108,7 @@ export class MemoryStore implements LogStore {
     return this.#entries[index - 1 - this.#base.index];
   }
 
-  /** The disk finishes the oldest `count` writes, and says so. */
+  /** Makes the oldest `count` pending writes durable and notifies the listener. */
   completeWrites(count: number = this.#pending.length): void {
     for (const write of this.#pending.splice(0, count)) this.#carryOut(write);
     const isSettled = !this.#pending.some(({ type }) => type !== 'append');
@@ -122,7 +122,7 @@ export class MemoryStore implements LogStore {
     this.#listener.failed(error);
   }
 
-  /** The power goes: the first `survivingCount` unfinished writes happen to be on the disk. */
+  /** Simulates a power failure that only the first `survivingCount` pending writes survive. */
   crash(survivingCount: number): LogContent {
     for (const write of this.#pending.splice(0, survivingCount)) this.#carryOut(write);
     this.#pending = [];
@@ -148,7 +148,7 @@ export class MemoryStore implements LogStore {
   }
 }
 
-/** What a store with this content hands to the core at start. */
+/** Builds the log summary that the consensus core receives at startup. */
 export function recoveredFrom({ base, entries }: LogContent): RecoveredLog {
   const runs: { term: Term; firstIndex: LogIndex }[] = [];
   for (const { term, index } of entries) {

@@ -14,31 +14,31 @@ export type ReadOptions = {
   readonly directoryId: string;
   readonly fileSystem: FileSystem;
   readonly tailMaxBytes: number;
-  /** The newest snapshot of the directory: the log may begin behind it. */
+  /** The directory's newest snapshot. The log may start right after it. */
   readonly snapshot?: SnapshotMark;
 };
 
-/** The files of a log as they were found. */
+/** The result of scanning a log's segment files. */
 export type LogFiles = {
-  /** The part of the log that can be used, without gap. */
+  /** The usable, contiguous part of the log. */
   readonly segments: Segment[];
   readonly tail: LogTail;
   readonly runs: readonly { readonly term: Term; readonly firstIndex: LogIndex }[];
-  /** Files that lie before a gap of which the snapshot holds everything. */
+  /** Segments that precede a gap which the snapshot covers. */
   readonly below: readonly string[];
-  /** Files that cannot be used: damaged from the beginning, or behind something that is lost. */
+  /** Segments that are corrupt from the start or that follow lost entries. */
   readonly above: readonly string[];
-  /** The first thing that is wrong, unless the snapshot makes up for it. */
+  /** The first problem found that the snapshot does not cover. */
   readonly damage: Damage | undefined;
-  /** What was wrong, and is made up for. */
+  /** A problem that is harmless because the snapshot covers the affected entries. */
   readonly repaired: Damage | undefined;
 };
 export type Damage = { readonly path: string; readonly why: string };
 
-/** Full files differ a little in size. */
+/** Headroom for the read buffer, since full segments vary slightly in size. */
 const growthFactor = 1.1;
 
-/** Reads all files in order, cuts off a torn write, and compares them with the floor. */
+/** Reads all segments in order, truncates a torn write and checks the log against the watermark. */
 export async function readLogFiles(
   options: ReadOptions,
   floor: LogFloor | undefined,
@@ -61,7 +61,7 @@ class Reading implements LogFiles {
   repaired: Damage | undefined;
   readonly #options: ReadOptions;
   readonly #floor: LogFloor | undefined;
-  /** Files to be closed when the log cannot be opened. */
+  /** Files that the caller must close if opening the log fails. */
   readonly #opened: Set<LogFile>;
   readonly #firstIndexes: readonly number[];
   readonly #snapshotIndex: number;
@@ -101,14 +101,14 @@ class Reading implements LogFiles {
     return join(this.#options.directory, segmentName(firstIndex));
   }
 
-  /** What lies before is in the snapshot: whatever is wrong with it does no harm. */
+  /** Restarts the scan at `firstIndex`. The snapshot covers any problem in earlier segments. */
   async #beginAnewAt(firstIndex: number): Promise<void> {
     for (const segment of this.segments) {
       await this.#close(segment.file);
       this.below.push(segment.path);
     }
     this.below.push(...this.above.splice(0));
-    const missing = { path: this.#pathOf(this.#floor?.firstIndex ?? 0), why: 'it is missing' };
+    const missing = { path: this.#pathOf(this.#floor?.firstIndex ?? 0), why: 'the file is missing' };
     const wasThere = this.#floor !== undefined && this.#floor.firstIndex < firstIndex;
     this.repaired ??= this.damage ?? (wasThere ? missing : undefined);
     this.segments = [];
@@ -141,7 +141,7 @@ class Reading implements LogFiles {
     }
   }
 
-  /** The same memory for all files: each 64 MiB of new buffers makes V8 look at its whole heap. */
+  /** Reuses one buffer for all segments, because every 64 MiB of new buffers triggers a full GC. */
   #bufferFor(sizeBytes: number): Buffer {
     if (sizeBytes > this.#scratch.length)
       this.#scratch = Buffer.allocUnsafeSlow(Math.ceil(growthFactor * sizeBytes));
@@ -161,19 +161,19 @@ class Reading implements LogFiles {
     this.tail.push(entry);
   }
 
-  /** A file that ends in zeros, or is not there, looks like a shorter log: only the floor tells. */
+  /** A zeroed tail or a missing segment looks like a shorter log. Only the watermark reveals it. */
   compareWithFloor(): void {
     const isFetched = this.#options.snapshot?.isFetched === true;
     const lastIndex = Math.max(this.tail.lastIndex, isFetched ? this.#snapshotIndex : 0);
     const { newestFirstIndex = 0, durableIndex = 0 } = this.#floor ?? {};
     const path = this.segments.at(-1)?.path ?? this.#options.directory;
     if (newestFirstIndex > 0 && !this.#firstIndexes.includes(newestFirstIndex)) {
-      this.damage ??= { path: this.#pathOf(newestFirstIndex), why: 'it is missing' };
+      this.damage ??= { path: this.#pathOf(newestFirstIndex), why: 'the file is missing' };
     } else if (lastIndex < durableIndex) {
-      const why = `it ends at entry ${lastIndex}, and entry ${durableIndex} was on the disk`;
+      const why = `the log ends at entry ${lastIndex}, but entry ${durableIndex} was durable`;
       this.damage ??= { path, why };
     } else if (!isFetched && !this.#reachesSnapshot()) {
-      const why = `it does not hold entry ${this.#snapshotIndex}, of which there is a snapshot`;
+      const why = `the log lacks entry ${this.#snapshotIndex}, the last entry of the snapshot`;
       this.damage ??= { path, why };
     }
   }
@@ -186,8 +186,9 @@ class Reading implements LogFiles {
   }
 
   /**
-   * After a sync that failed the system takes what it could not write for written: a second sync
-   * would say that it is durable. At most one group of entries was on its way.
+   * Rewrites the end of the segment. After a failed fsync the kernel marks the unwritten pages
+   * clean, so another fsync alone would falsely report them durable. At most one group was in
+   * flight.
    */
   async #writeEndAgain({ file, endOffset }: Segment): Promise<void> {
     const bytes = Buffer.alloc(Math.min(endOffset, Math.max(groupMaxBytes, this.#lastEntryBytes)));
@@ -196,7 +197,9 @@ class Reading implements LogFiles {
     await file.write(bytes.subarray(0, count), offset);
   }
 
-  /** After a kill the newest entries may still be on their way: what is told must be true. */
+  /**
+   * After a crash, the newest entries may be only in the page cache. Sync before reporting them.
+   */
   async makeDurable(): Promise<void> {
     const { fileSystem, directory } = this.#options;
     const newest = this.segments.at(-1);

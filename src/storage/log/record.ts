@@ -22,12 +22,12 @@ const noopMagic = 0x47520001;
 const commandMagic = 0x47520002;
 const markMagic = 0x47520003;
 
-/** Larger ones are not written, so that a damaged length is no reason to allocate. */
+/** Larger payloads are never written, so a corrupt length cannot cause a huge allocation. */
 export const payloadMaxBytes = 64 * mebibyte;
 
 export const paddedBytes = (payloadBytes: number): number =>
   (recordHeaderBytes + payloadBytes + 7) & ~7;
-/** What an entry takes in the log. */
+/** Returns an entry's size on disk, including header and padding. */
 export const recordBytes = ({ payload }: Pick<Entry, 'payload'>): number =>
   paddedBytes(payload.length);
 
@@ -40,7 +40,7 @@ export type RecordHeader = {
 };
 export type LogRecord =
   | (RecordHeader & { readonly type: 'entry'; readonly entry: Entry })
-  /** Says only how far the disk had come: written when the log falls silent. */
+  /** A durability mark has no entry, only `durableBefore`. It is written when the log goes idle. */
   | (RecordHeader & { readonly type: 'mark' });
 
 type Fields = Omit<Entry, 'kind' | 'index' | 'term' | 'wallMs'> & {
@@ -72,7 +72,7 @@ function encode(
   return crc;
 }
 
-/** Writes the entry's record into `target`, and returns its crc for the next one. */
+/** Writes the entry's record into `target` and returns its CRC, to chain into the next record. */
 export function encodeEntry(
   target: Buffer,
   offset: number,
@@ -94,7 +94,7 @@ export function encodeMark(
   return encode(target, offset, fields, chain);
 }
 
-/** The record at `offset`, or undefined when there is no whole and sound one. */
+/** Decodes the record at `offset`. Returns undefined if it is incomplete or corrupt. */
 export function decodeRecord(source: Buffer, offset: number): LogRecord | undefined {
   if (offset + recordHeaderBytes > source.length) return undefined;
   const magic = source.readUInt32LE(offset);
@@ -123,7 +123,7 @@ export function decodeRecord(source: Buffer, offset: number): LogRecord | undefi
   return { type: 'entry', entry, ...header };
 }
 
-/** How many bytes the record at `offset` would need, read from its header alone. */
+/** Returns the size that the header at `offset` declares, without verifying the record. */
 export function recordBytesAt(source: Buffer, offset: number): number | undefined {
   if (offset + recordHeaderBytes > source.length) return undefined;
   const payloadBytes = source.readUInt32LE(offset + 4);

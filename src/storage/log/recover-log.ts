@@ -11,25 +11,25 @@ import { type Damage, type LogFiles, type ReadOptions, readLogFiles } from './re
 import { cutAt, type Segment } from './segment.ts';
 
 /*
- * What becomes of a log at the start. One that holds less than it did is never taken for a shorter
- * one: what it acknowledged is gone, and a vote given from the rest would let a majority forget it.
- * Such a server rebuilds from the others, and has no vote until it holds again what a leader has
- * confirmed since.
+ * Log recovery at startup. A log that has lost entries must never pass for a merely shorter one:
+ * the server may have acknowledged them, and its vote could elect a leader that lacks committed
+ * entries. Such a server rebuilds from its peers and does not vote until it has caught up to a
+ * position that a leader has confirmed since the loss.
  */
 
 export type RecoverOptions = ReadOptions & {
   readonly floorStore: FloorStore;
-  /** The others can elect a leader without this server, and hold what it may have lost. */
+  /** Whether the peers can elect a leader without this server and so restore any lost entries. */
   readonly canRebuild: boolean;
 };
 
-/** A log holds less than it did. */
+/** Describes the loss of log entries that were once durable. */
 export type Shortfall = {
-  /** Everything up to here was on the disk once; there may have been more. */
+  /** A lower bound on the last index that was durable before the loss. */
   readonly heldBefore: number;
   readonly file: string;
   readonly why: string;
-  /** Where the files are that cannot be used; undefined when there are none. */
+  /** The quarantine directory, or undefined if no files were quarantined. */
   readonly folder: string | undefined;
 };
 
@@ -38,11 +38,11 @@ export type OpenedFiles = {
   readonly tail: LogTail;
   readonly recovered: RecoveredLog;
   readonly shortfall: Shortfall | undefined;
-  /** Something was wrong with a part of the log that the snapshot holds as well. */
+  /** A problem that is harmless because the snapshot covers the affected entries. */
   readonly repaired: Damage | undefined;
 };
 
-/** Opens the files of a directory. Those to be closed when this fails are in `opened`. */
+/** Opens and repairs a directory's log. On failure, the caller must close the files in `opened`. */
 export async function recoverLog(
   options: RecoverOptions,
   opened: Set<LogFile>,
@@ -55,13 +55,13 @@ export async function recoverLog(
   const firstIndex = segments[0]?.firstIndex as LogIndex | undefined;
   const lastIndex = tail.lastIndex as LogIndex;
   const { base, isAnew } = logBase({ runs: files.runs, firstIndex, lastIndex }, options.snapshot);
-  // First of all: a crash in between must not forget that something was lost.
+  // Record the loss before any repair, so that a crash cannot erase the evidence of it.
   if (damage !== undefined) beginRecovery(options, damage);
   if (isAnew) floor.beforeClear(base.index);
   else if (files.below.length > 0) floor.beforeCompaction(firstIndex ?? base.index + 1);
   const folder = await keepAside(options, files, isAnew);
   if (isAnew) await beginBehind(base, files, options, opened);
-  // What is damaged has been copied: the sound part of the file goes on.
+  // The corrupt segment has been copied to quarantine, so continue with its valid prefix.
   const [newest] = damage === undefined ? [] : segments.slice(-1);
   if (newest !== undefined) await cutAt(newest, newest.endOffset);
   floor.set({
@@ -83,19 +83,17 @@ export async function recoverLog(
   };
 }
 
-/** Notes that the server has no vote until it holds the log again. Refuses what nobody can mend. */
+/** Persists that the server must not vote until rebuilt. Throws if the peers cannot rebuild it. */
 function beginRecovery({ canRebuild, floorStore }: RecoverOptions, { path, why }: Damage): void {
   if (!canRebuild) {
     throw new StartupError(
-      `the log file ${path} is damaged: ${why}. No majority of other servers can make up for ` +
-        'it: put the file back as it was, or make a new cluster out of the best directory that ' +
-        'is left (gossip-raft recover)',
+      `the log file ${path} is corrupt: ${why}. No majority of other servers can rebuild ` + 'it: restore the original file, or create a new cluster from the most complete ' + 'remaining data directory (gossip-raft recover)',
     );
   }
   floorStore.update({ isRecovering: true });
 }
 
-/** Moves away what cannot be used, for people; returns where it is. */
+/** Quarantines unusable segments and returns the quarantine directory, if one was needed. */
 async function keepAside(
   { fileSystem, directory }: RecoverOptions,
   { segments, below, above, damage }: LogFiles,
@@ -108,14 +106,14 @@ async function keepAside(
   return files.length === 0 ? undefined : setAside(fileSystem, directory, files);
 }
 
-/** The log begins anew behind a snapshot; what it held before is of no use. */
+/** Discards the log and restarts it after the snapshot. */
 async function beginBehind(
   base: Position,
   { segments, tail }: LogFiles,
   { fileSystem, directory, snapshot }: RecoverOptions,
   opened: Set<LogFile>,
 ): Promise<void> {
-  // From now on it stands for itself, like one that came from another server.
+  // Mark the snapshot as fetched, so that the next start does not expect the log to reach it.
   if (snapshot?.isFetched === false) await adoptAsFetched(fileSystem, directory, base);
   for (const { file, path } of segments.splice(0).reverse()) {
     opened.delete(file);

@@ -12,16 +12,16 @@ import {
   segmentHeaderBytes,
 } from './segment.ts';
 
-/** What was found in a segment file: the sound entries it begins with, and how they end. */
+/** The result of scanning a segment: its valid prefix, and what follows that prefix. */
 export type Scan = {
   readonly segment: Segment;
   readonly ending:
     | { readonly type: 'sound' }
-    /** In something that is neither a record nor zeros: a write torn by a crash. */
+    /** The trailing bytes are neither a record nor zeros: a crash tore the last write. */
     | { readonly type: 'torn' }
-    /** Its creation was interrupted: the header never became durable, so nothing followed it. */
+    /** Creation was interrupted before the header became durable, so the segment has no entries. */
     | { readonly type: 'unbegun' }
-    /** In something that was durable once: to cut it off would forget what was acknowledged. */
+    /** Data that was once durable is invalid. Truncating it would lose acknowledged entries. */
     | { readonly type: 'damaged'; readonly why: string };
 };
 
@@ -29,17 +29,20 @@ type ScanOptions = {
   readonly firstIndex: number;
   readonly directoryId: string;
   /**
-   * Where the next file begins. Only the last file can lack an entry that a crash has torn: the
-   * next one is begun when all entries of this one are durable.
+   * First index of the next segment. Only the last segment can have a torn entry, because a new
+   * segment is created only after all earlier entries are durable.
    */
   readonly nextFirstIndex: number | undefined;
-  /** Something in it may have been acknowledged; undefined: the directory is too old to tell. */
+  /**
+   * Whether the watermark covers this segment, so that its entries may have been acknowledged.
+   * Undefined if the directory has no watermark.
+   */
   readonly isKnown: boolean | undefined;
-  /** Memory to read it into, of just that size. The entries handed out are views of it. */
+  /** Provides a read buffer of exactly this size. Entry payloads are views into it. */
   readonly bufferFor: (sizeBytes: number) => Buffer;
 };
 
-/** Reads a whole segment and hands out its entries in order. */
+/** Reads an entire segment and calls `onEntry` for each valid entry in order. */
 export async function scanSegment(
   file: LogFile,
   path: string,
@@ -52,7 +55,7 @@ export async function scanSegment(
   if (!hasSoundHeader(content, path, options)) {
     const isUnbegun =
       options.nextFirstIndex === undefined && !(options.isKnown ?? hasHeader(content));
-    const why = 'its beginning is damaged';
+    const why = 'the header is invalid';
     return { segment, ending: isUnbegun ? { type: 'unbegun' } : { type: 'damaged', why } };
   }
   for (
@@ -70,12 +73,12 @@ export async function scanSegment(
   }
   const written = withoutZeros(content);
   if (written.length <= segment.endOffset) return { segment, ending: { type: 'sound' } };
-  // It holds all entries that it ever had: what follows is a mark that was never synced.
+  // If no entry is missing, the trailing bytes are a durability mark that was never synced.
   const isWhole = options.nextFirstIndex === segment.lastIndex + 1;
   if (isWhole) return { segment, ending: { type: 'sound' } };
   const isLast = options.nextFirstIndex === undefined;
   if (isLast && !wasDurable(written, segment)) return { segment, ending: { type: 'torn' } };
-  const why = `it is corrupt at byte ${segment.endOffset}, in entry ${segment.lastIndex + 1}`;
+  const why = `invalid record at byte ${segment.endOffset}, in entry ${segment.lastIndex + 1}`;
   return { segment, ending: { type: 'damaged', why } };
 }
 
@@ -96,7 +99,10 @@ const newSegment = (
   checkpoints: [],
 });
 
-/** False when it is damaged. A file of somebody else is refused: it is not ours to repair. */
+/**
+ * Returns false for a corrupt header. Throws for a segment of another format version or data
+ * directory, which must not be repaired.
+ */
 function hasSoundHeader(
   content: Buffer,
   path: string,
@@ -109,15 +115,13 @@ function hasSoundHeader(
   const found = header.readUInt32LE(8);
   if (found !== segmentFormatVersion) {
     throw new StartupError(
-      `the log file ${path} has format version ${found}, ` +
-        `this program reads version ${segmentFormatVersion}; ` +
-        'start the program that wrote it',
+      `the log file ${path} has format version ${found}, but this release reads version ` + `${segmentFormatVersion}; run the release that wrote it`,
     );
   }
-  // One of ours under the name of another one is no better than a damaged one.
+  // A segment of this directory under the wrong file name counts as corrupt.
   if (ownerOf(header) === directoryId) return false;
   throw new StartupError(
-    `the log file ${path} belongs to another data directory; put its own file back`,
+    `the log file ${path} belongs to another data directory; restore the original file`,
   );
 }
 
@@ -125,7 +129,7 @@ const hasHeader = (content: Buffer): boolean =>
   content.length >= segmentHeaderBytes &&
   content.subarray(0, segmentHeaderBytes).some(byte => byte !== 0);
 
-/** The next record, if it is sound and continues the log. */
+/** Returns the next record if it is valid and continues the log. */
 function nextRecord(content: Buffer, segment: Segment): LogRecord | undefined {
   const record = decodeRecord(content, segment.endOffset);
   if (record === undefined || record.previousCrc !== segment.lastCrc) return undefined;
@@ -133,7 +137,7 @@ function nextRecord(content: Buffer, segment: Segment): LogRecord | undefined {
   return isNext ? record : undefined;
 }
 
-/** Without the zeros at its end, of which there may be much more than of records. */
+/** Trims trailing zeros a page at a time, because preallocation may far exceed the records. */
 function withoutZeros(content: Buffer): Buffer {
   let end = content.length;
   while (end > 0 && isZero(content.subarray(Math.max(0, end - zeros.length), end))) {
@@ -146,7 +150,7 @@ function withoutZeros(content: Buffer): Buffer {
 const zeros = Buffer.alloc(4096);
 const isZero = (bytes: Buffer): boolean => bytes.equals(zeros.subarray(0, bytes.length));
 
-/** Does a later record say that the entry at which the file ends was durable once? */
+/** Returns true if a later record proves that the first invalid entry was once durable. */
 function wasDurable(content: Buffer, segment: Segment): boolean {
   const damagedIndex = segment.lastIndex + 1;
   for (let offset = segment.endOffset + 8; offset < content.length; offset += 8) {

@@ -16,49 +16,51 @@ import {
 } from './record.ts';
 
 /*
- * A segment file: a header of 96 bytes, records, and zeros that were written in advance (a write
- * into them need not change the file's size, which makes its fdatasync a third cheaper).
+ * A segment file consists of a 96-byte header, records, and preallocated zeros. Overwriting the
+ * zeros does not change the file size, which makes fdatasync about a third cheaper.
  */
 export const segmentHeaderBytes = 96;
 const segmentMagic = 'GRAFTLOG';
 export const segmentFormatVersion = 1;
-/** An entry's place is noted once per this many bytes, and found by reading on from there. */
+/** Spacing of the sparse offset index. A lookup scans forward from the nearest checkpoint. */
 const checkpointBytes = 64 * 1024;
-/** One write to the disk; what is appended beyond goes with the next. */
+/** Maximum size of one group commit. Further entries go into the next write. */
 export const groupMaxBytes = 8 * mebibyte;
-/** Zeros written ahead of the log at a time. */
+/** Number of zero bytes preallocated at a time. */
 export const fillBytes = mebibyte;
-/** Ahead of larger groups the zeros would cost more than they save: all is written twice. */
+/**
+ * Larger groups skip preallocation, since writing every byte twice would cost more than it saves.
+ */
 const filledGroupMaxBytes = 64 * 1024;
 const zeros = Buffer.alloc(fillBytes);
-/** At a time. */
+/** Default size of one read. */
 const readBytes = 256 * 1024;
 const readMaxBytes = mebibyte;
 
 export type SegmentMark = { readonly index: number; readonly offset: number };
 
-/** One file of the log, with what is known of its content. */
+/** An open log segment and its in-memory bookkeeping. */
 export type Segment = {
   readonly path: string;
   readonly file: LogFile;
   readonly firstIndex: number;
   lastIndex: number;
-  /** Where the next record goes. */
+  /** Offset at which the next record is written. */
   endOffset: number;
-  /** Up to here the file is filled with records or zeros. */
+  /** Size of the file, including preallocated zeros. */
   filledBytes: number;
-  /** Everything written so far is on the disk. */
+  /** Whether everything written so far is durable. */
   isSynced: boolean;
   lastCrc: number;
   readonly checkpoints: SegmentMark[];
-  /** Where the last reading ended: the next one mostly goes on there. */
+  /** Where the previous read ended, cached because most reads are sequential. */
   readEnd?: SegmentMark | undefined;
 };
 
 export const segmentName = (firstIndex: number): string =>
   `log-${String(firstIndex).padStart(16, '0')}.wal`;
 
-/** First index by file name; undefined for a file that is no segment. */
+/** Returns the first index encoded in a segment's name, or undefined for any other file. */
 export function firstIndexOf(name: string): number | undefined {
   const digits = /^log-(\d{16})\.wal$/.exec(name)?.[1];
   return digits === undefined ? undefined : Number(digits);
@@ -74,18 +76,17 @@ export function encodeSegmentHeader(firstIndex: number, directoryId: string): Bu
   return header;
 }
 
-/** Whose file it is, as its header says; nothing is checked. */
+/** Reads the data directory ID from a segment's header without validating the header. */
 export async function directoryIdIn(file: LogFile): Promise<string> {
   const header = Buffer.alloc(segmentHeaderBytes);
   await file.read(header, 0);
   return ownerOf(header);
 }
 
-/** The data directory that a header names. */
 export const ownerOf = (header: Buffer): string =>
   header.toString('latin1', 24, 88).replaceAll('\0', '');
 
-/** Makes a new segment durable, name included, before anything relies on it. */
+/** Creates a segment and makes both the file and its directory entry durable. */
 export async function createSegment(
   fileSystem: FileSystem,
   directory: string,
@@ -100,7 +101,7 @@ export async function createSegment(
     await file.write(start, 0);
     await file.datasync();
   } catch (error) {
-    // It never began; the next try makes it anew.
+    // Nothing depends on the file yet, so remove it and let the next attempt start over.
     await file.close();
     fileSystem.remove(path);
     throw error;
@@ -126,15 +127,15 @@ export function noteCheckpoint(segment: Segment, index: number, offset: number):
 }
 
 /**
- * Entries of the segment from `fromIndex` on, read from the disk, up to what is unsound, and where
- * the next one follows.
+ * Reads entries from `fromIndex` onward, stopping early at an invalid record. Also returns the
+ * offset of the first unread record.
  */
 export async function readSegment(
   segment: Segment,
   range: { fromIndex: number; throughIndex: number; maxBytes: number },
 ): Promise<{ readonly entries: readonly Entry[]; readonly endOffset: number }> {
   const entries: Entry[] = [];
-  // With the header of the record that is too much.
+  // Read one extra header, to learn the size of the record that exceeds the limit.
   const chunkBytes = Math.min(range.maxBytes, readMaxBytes) + recordHeaderBytes;
   const reader = new RecordReader(segment, chunkBytes);
   let offset = startOf(segment, range.fromIndex);
@@ -153,7 +154,7 @@ export async function readSegment(
   return { entries, endOffset: offset };
 }
 
-/** Reads records one after the other, many of them at a time. */
+/** A buffered reader for sequential access to records. */
 export class RecordReader {
   readonly #segment: Pick<Segment, 'file' | 'endOffset'>;
   readonly #chunkBytes: number;
@@ -165,21 +166,21 @@ export class RecordReader {
     this.#chunkBytes = chunkBytes;
   }
 
-  /** What the record takes, as far as its header has been read already; else nothing. */
+  /** Returns the record's size if its header is already buffered, or else 0. */
   sizeAt(offset: number): number {
     return recordBytesAt(this.#chunk, offset - this.#chunkAt) ?? 0;
   }
 
-  /** The record at an offset; undefined where there is no whole and sound one. */
+  /** Reads the record at an offset. Returns undefined if it is incomplete or corrupt. */
   async at(offset: number): Promise<LogRecord | undefined> {
     if (this.#missingAt(offset) > 0) await this.#read(offset, this.#chunkBytes);
-    // Only now does the header of a large one say how much there is to read.
+    // The header is buffered now, and may show that a large record needs a second read.
     const missing = this.#missingAt(offset);
     if (missing > 0) await this.#read(offset, this.#chunk.length + missing);
     return decodeRecord(this.#chunk, offset - this.#chunkAt);
   }
 
-  /** How many bytes the record reaches beyond the chunk. */
+  /** Returns the number of bytes by which the record extends past the buffered chunk. */
   #missingAt(offset: number): number {
     const place = offset - this.#chunkAt;
     const need = recordBytesAt(this.#chunk, place) ?? recordHeaderBytes;
@@ -190,13 +191,13 @@ export class RecordReader {
     const { endOffset, file } = this.#segment;
     const chunk = Buffer.allocUnsafeSlow(Math.min(wantedBytes, endOffset - offset));
     const count = await file.read(chunk, offset);
-    // Behind that the memory may hold records of an earlier reading.
+    // The rest of the buffer is uninitialized and may contain records from an earlier read.
     this.#chunk = chunk.subarray(0, count);
     this.#chunkAt = offset;
   }
 }
 
-/** The offset of a record at or before the one with the index. */
+/** Returns the offset of a record at or before the entry with this index. */
 export function startOf(segment: Segment, index: number): number {
   const { checkpoints, readEnd } = segment;
   if (readEnd?.index === index) return readEnd.offset;
@@ -208,7 +209,7 @@ export function startOf(segment: Segment, index: number): number {
   return checkpoints[beyond - 1]?.offset ?? segmentHeaderBytes;
 }
 
-/** The exact place of an entry, and the crc of the record before it, to cut the file there. */
+/** Finds an entry's exact offset and the preceding record's CRC, for truncating the file there. */
 export async function findCut(
   segment: Segment,
   fromIndex: number,
@@ -232,12 +233,13 @@ export async function findCut(
 }
 
 /**
- * Writes records at the end of the segment; when it resolves, they and all before them are on the
- * disk. After an error that `isOutOfRoom` it may be called again; after a FailedSync never.
+ * Appends records and resolves once they and all earlier records are durable. The call may be
+ * retried after an out-of-space error, but never after an FsyncError.
  */
 export async function writeDurably(segment: Segment, bytes: Uint8Array): Promise<void> {
   const isFilled = segment.endOffset + bytes.length <= segment.filledBytes;
-  // Behind a mark that is not on the disk, a power cut would leave the records out of reach.
+  // Write-through syncs only its own bytes. If a power failure lost an earlier unsynced mark, the
+  // records after it would be unreachable.
   const mayWriteThrough = segment.isSynced && isFilled;
   segment.isSynced = false;
   if (!(mayWriteThrough && (await tryWriteThrough(segment, bytes)))) {
@@ -249,9 +251,9 @@ export async function writeDurably(segment: Segment, bytes: Uint8Array): Promise
 }
 
 /**
- * One trip to the thread pool instead of two. False when there is no room, which a file system that
- * copies on write may say even here. Nothing else was waiting for the disk, so to write the same
- * bytes again makes up for all that the failure has lost.
+ * Writes and syncs in one thread pool call instead of two. Returns false if out of space, which a
+ * copy-on-write file system can report even for preallocated bytes. Retrying is safe: no other
+ * write was pending, so rewriting these bytes restores everything that the failure lost.
  */
 async function tryWriteThrough({ file, endOffset }: Segment, bytes: Uint8Array): Promise<boolean> {
   try {
@@ -263,7 +265,7 @@ async function tryWriteThrough({ file, endOffset }: Segment, bytes: Uint8Array):
   }
 }
 
-/** Keeps zeros ahead of the log, so that most writes do not change the size of the file. */
+/** Preallocates zeros after the log, so that most writes do not change the file size. */
 async function fillAhead(segment: Segment, sizeBytes: number): Promise<void> {
   const neededBytes = segment.endOffset + sizeBytes;
   if (neededBytes <= segment.filledBytes || sizeBytes > filledGroupMaxBytes) return;
@@ -271,7 +273,9 @@ async function fillAhead(segment: Segment, sizeBytes: number): Promise<void> {
   segment.filledBytes = neededBytes + fillBytes;
 }
 
-/** Notes how far the log is durable, if there is room: the next record would say it, too. */
+/**
+ * Appends a durability mark, unless the disk is full. The next record carries the same information.
+ */
 export async function writeMark(segment: Segment, durableBefore: number): Promise<void> {
   const buffer = Buffer.alloc(recordHeaderBytes);
   const crc = encodeMark(buffer, 0, { previousCrc: segment.lastCrc, durableBefore });
@@ -297,6 +301,6 @@ export async function cutAt(segment: Segment, offset: number): Promise<void> {
   segment.readEnd = undefined;
 }
 
-/** How many of the entries fit into one write. */
+/** Returns the exclusive end of the entries, starting at `from`, that fit in one group commit. */
 export const groupEnd = (entries: readonly Entry[], from: number): number =>
   endOfFit(entries, from, groupMaxBytes, recordBytes);

@@ -22,15 +22,17 @@ import {
   writeMark,
 } from './segment.ts';
 
-/** After this silence the log notes how far it is durable, without waiting for the disk. */
+/** Idle time after which the log writes a durability mark, without syncing it. */
 const markDelayMs = 100;
-/** When the disk is full, what waits is tried again so often, unless it is more than this. */
+/**
+ * Retry interval on a full disk. The log fails instead if its backlog exceeds `backlogMaxBytes`.
+ */
 const roomRetryMs = 500;
 const waitingMaxBytes = 256 * mebibyte;
 
 export type WriteAheadLogOptions = RecoverOptions & {
   readonly listener: LogStoreListener;
-  /** A file is closed when it has grown beyond this. */
+  /** A new segment is started once the current one reaches this size. */
   readonly segmentMaxBytes: number;
 };
 
@@ -44,11 +46,11 @@ type Work =
   | { readonly type: 'reset'; readonly baseIndex: number; readonly logGeneration: number };
 
 /**
- * The log on the disk: segment files of framed records, written in groups.
+ * The on-disk Raft log: segment files of checksummed records, written with group commit.
  *
- * One durable write is on its way at a time; what is appended meanwhile joins the next
- * group, so that many small appends cost few syncs. A truncation cuts the files and is durable
- * before anything that was appended after it is written: nothing can bring removed entries back.
+ * One durable write is in flight at a time. Entries appended meanwhile join the next group, so many
+ * small appends share one sync. A truncation is made durable before any later entry is written, so
+ * removed entries can never reappear.
  */
 export class WriteAheadLog implements LogStore {
   readonly #options: WriteAheadLogOptions;
@@ -62,11 +64,11 @@ export class WriteAheadLog implements LogStore {
   #hasFailed = false;
   #isClosed = false;
   #syncCount = 0;
-  /** Behind it the log has begun anew; the older files may be there for a while. */
+  /** Base index of the latest reset. Older segments may remain until the reset reaches the disk. */
   #resetIndex = 0;
-  /** Counts beginnings and ends of removals. */
+  /** Incremented at the start and end of each truncation or reset, to detect races with a scan. */
   #cutCount = 0;
-  /** Everything that is being read from the files. */
+  /** Resolves when all in-flight file reads have finished. */
   #reading: Promise<unknown> = Promise.resolve();
   #markTimer: NodeJS.Timeout | undefined;
   readonly #floor: LogFloorKeeper;
@@ -79,7 +81,7 @@ export class WriteAheadLog implements LogStore {
     this.#floor = new LogFloorKeeper(options.floorStore);
   }
 
-  /** Opens the log of a directory, mends what can be mended, and tells what it holds. */
+  /** Opens a directory's log, repairs it where possible, and returns the recovered state. */
   static async open(options: WriteAheadLogOptions): Promise<OpenedLog> {
     const opened = new Set<LogFile>();
     try {
@@ -100,7 +102,9 @@ export class WriteAheadLog implements LogStore {
     return this.#tail.lastIndex as LogIndex;
   }
 
-  /** Disk syncs since the log was opened: appends per sync tell how well groups form. */
+  /**
+   * Number of syncs since the log was opened, which shows how well group commit batches appends.
+   */
   get syncCount(): number {
     return this.#syncCount;
   }
@@ -109,7 +113,7 @@ export class WriteAheadLog implements LogStore {
     return this.#segments;
   }
 
-  /** Files that are not as they were written, as far as they are durable. */
+  /** Verifies the durable part of every segment and yields those that are corrupt. */
   async *findDamage(fileSystem: Pick<FileSystem, 'openToRead'>): AsyncGenerator<LogDamage> {
     const { directoryId } = this.#options;
     for (const segment of [...this.#segments]) {
@@ -117,7 +121,7 @@ export class WriteAheadLog implements LogStore {
       const cuts = this.#cutCount;
       const why = await findLogDamage(fileSystem, { path, directoryId, firstIndex, endOffset });
       const place = this.#segments.indexOf(segment);
-      // What was removed meanwhile is not missing.
+      // Ignore problems caused by a concurrent compaction or truncation.
       if (why === undefined || place < 0 || cuts !== this.#cutCount) continue;
       yield { path, why, nextFirstIndex: this.#segments[place + 1]?.firstIndex };
     }
@@ -126,7 +130,7 @@ export class WriteAheadLog implements LogStore {
   append(entries: readonly Entry[], logGeneration: number): void {
     this.#generation = logGeneration;
     for (const entry of entries) {
-      assert(entry.index === this.#tail.lastIndex + 1, 'the log has no gap');
+      assert(entry.index === this.#tail.lastIndex + 1, 'the log must have no gaps');
       this.#tail.push(entry);
     }
     const last = this.#work.at(-1);
@@ -139,7 +143,7 @@ export class WriteAheadLog implements LogStore {
   }
 
   truncate(fromIndex: LogIndex, logGeneration: number): void {
-    assert(fromIndex >= this.firstIndex, 'a truncation stays within the log');
+    assert(fromIndex >= this.firstIndex, 'a truncation must stay within the log');
     this.#generation = logGeneration;
     this.#tail.truncate(fromIndex);
     this.#work.push({ type: 'cut', fromIndex, logGeneration });
@@ -155,8 +159,9 @@ export class WriteAheadLog implements LogStore {
   }
 
   /**
-   * Removes files whose entries all lie before `index`. Returns the first entry that is left: it
-   * and what lies before it must not be asked for any more. Undefined when nothing was removed.
+   * Removes the segments whose entries all precede `index`. Returns the first remaining index,
+   * which becomes the log's base: callers must no longer read at or before it. Returns undefined if
+   * nothing was removed.
    */
   async compact(index: LogIndex): Promise<LogIndex | undefined> {
     const { fileSystem, directory } = this.#options;
@@ -164,7 +169,7 @@ export class WriteAheadLog implements LogStore {
     const baseIndex = this.#resetIndex;
     let [oldest, next] = this.#segments;
     this.#floor.held(this.#durableIndex);
-    // Those of a log that has begun anew are being removed already.
+    // Segments from before a reset are already being removed.
     const isOlder = (oldest?.firstIndex ?? 0) <= this.#resetIndex;
     if (isOlder || next === undefined || next.firstIndex > index) return undefined;
     this.#floor.beforeCompaction(
@@ -173,16 +178,16 @@ export class WriteAheadLog implements LogStore {
     while (oldest !== undefined && next !== undefined && next.firstIndex <= index) {
       this.#segments.shift();
       this.#retire(oldest);
-      // The oldest first: a crash leaves a log without gap.
+      // Remove the oldest first, so that a crash leaves no gap.
       await remove(oldest.path);
       await syncDirectory(directory);
       [oldest, next] = this.#segments;
     }
-    // A log that has begun anew meanwhile has another base.
+    // A concurrent reset has already set a different base.
     return baseIndex === this.#resetIndex ? this.firstIndex : undefined;
   }
 
-  /** Somebody may still be reading in it. */
+  /** Closes a segment once in-flight reads have finished. */
   #retire(segment: Segment): void {
     this.#reading = this.#reading.then(() => segment.file.close()).catch(() => undefined);
   }
@@ -194,12 +199,12 @@ export class WriteAheadLog implements LogStore {
   }): Promise<readonly Entry[]> {
     const inMemory = this.#tail.read(range);
     if (inMemory !== undefined) return inMemory;
-    // Whoever still asks then gets nothing: closed files are no damage.
+    // Return nothing after a close or reset, so that a closed file is not mistaken for corruption.
     if (this.#isClosed || range.fromIndex <= this.#resetIndex) return [];
     const segment = this.#segments.findLast(({ firstIndex }) => firstIndex <= range.fromIndex);
     if (segment === undefined) return [];
     const generation = this.#generation;
-    // What is in memory is newer than the files: a truncation may not have cut them yet.
+    // Stop where the cache begins: the files may still contain entries awaiting truncation.
     const throughIndex = Math.min(range.throughIndex, this.#tail.firstIndex - 1);
     const reading = readSegment(segment, { ...range, throughIndex }).catch((error: Error) => {
       this.#fail(error);
@@ -226,7 +231,9 @@ export class WriteAheadLog implements LogStore {
     for (const { file } of this.#segments) await file.close();
   }
 
-  /** For the next start; what is not written is only known less well. */
+  /**
+   * Records the durable index for the next start. A failure only makes loss detection less precise.
+   */
   async #settleDown(): Promise<void> {
     await this.#writeMark();
     this.#floor.held(this.#durableIndex);
@@ -239,7 +246,7 @@ export class WriteAheadLog implements LogStore {
       .catch((error: Error) => this.#fail(error))
       .finally(() => {
         this.#running = undefined;
-        // It may have come in the very moment in which the last work was done.
+        // New work may have been queued just after the drain loop ended.
         if (this.#work.length > 0) this.#start();
         else if (!this.#hasFailed && !this.#isClosed) this.#scheduleMark();
       });
@@ -249,7 +256,7 @@ export class WriteAheadLog implements LogStore {
     if (this.#hasFailed) return;
     this.#hasFailed = true;
     this.#work = [];
-    // Never retried: after a failed sync the pages count as clean, and a second one would lie.
+    // Never retry: a failed fsync marks the pages clean, so a second one would falsely succeed.
     this.#options.listener.failed(error);
   }
 
@@ -266,7 +273,7 @@ export class WriteAheadLog implements LogStore {
     return this.#work.every(({ type }) => type === 'write');
   }
 
-  /** A completion counts for the log as it is now, not for entries removed meanwhile. */
+  /** Reports the durable index, unless a queued truncation or reset has made it stale. */
   #report(): void {
     if (this.#hasFailed) return;
     const index = Math.min(this.#durableIndex, this.#tail.lastIndex) as LogIndex;
@@ -283,14 +290,14 @@ export class WriteAheadLog implements LogStore {
     }
   }
 
-  /** False when there was no room for it: nothing of it counts, and it is tried again later. */
+  /** Writes one group. If the disk is full, waits and returns false so that the caller retries. */
   async #tryGroup(entries: readonly Entry[]): Promise<boolean> {
     try {
       const segment = await this.#segmentFor(entries[0]?.index ?? 0);
       await this.#writeGroup(segment, entries);
       return true;
     } catch (error) {
-      // Others go on without this server; but what they send must not fill its memory instead.
+      // The cluster keeps replicating to this server, so bound the backlog held in memory.
       if (!isOutOfRoom(error) || this.#tail.sizeBytes > waitingMaxBytes) throw error;
       await new Promise(resolve => setTimeout(resolve, roomRetryMs));
       return false;
@@ -306,11 +313,14 @@ export class WriteAheadLog implements LogStore {
     segment.lastIndex = entries.at(-1)?.index ?? segment.lastIndex;
     segment.filledBytes = Math.max(segment.filledBytes, segment.endOffset);
     this.#durableIndex = segment.lastIndex;
-    // Else these indexes may be those of newer entries that no file holds yet.
+    // With a removal queued, these indexes may belong to newer entries that are not on disk yet.
     if (this.#isSettled) this.#tail.release(this.#durableIndex);
   }
 
-  /** The open segment, or a new one when it is full; the old one is durable by then. */
+  /**
+   * Returns the current segment, or creates a new one if it is full. The full one is already
+   * durable.
+   */
   async #segmentFor(index: number): Promise<Segment> {
     const current = this.#segments.at(-1);
     if (current !== undefined && current.endOffset < this.#options.segmentMaxBytes) return current;
@@ -338,10 +348,10 @@ export class WriteAheadLog implements LogStore {
     this.#cutCount += 1;
   }
 
-  /** Removes entries from the end of the files, newest file first: a crash leaves a shorter log. */
+  /** Truncates the log on disk, newest segment first, so that a crash leaves a valid prefix. */
   async #cut(fromIndex: number): Promise<void> {
     this.#floor.beforeCut(fromIndex, this.#segments);
-    // At once: a compaction meanwhile raises the floor as far as this says.
+    // Lower this before awaiting, because a concurrent compaction raises the watermark to it.
     this.#durableIndex = Math.min(this.#durableIndex, fromIndex - 1);
     await this.#removeFilesFrom(fromIndex);
     const segment = this.#segments.at(-1);
@@ -355,7 +365,7 @@ export class WriteAheadLog implements LogStore {
     this.#syncCount += 1;
   }
 
-  /** Removes all files: the log goes on behind a snapshot that holds everything up to its base. */
+  /** Removes all segments. The log continues after a snapshot that ends at `baseIndex`. */
   async #clear(baseIndex: number): Promise<void> {
     this.#floor.beforeClear(baseIndex);
     this.#durableIndex = baseIndex;

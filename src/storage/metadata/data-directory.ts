@@ -13,14 +13,14 @@ import { newDocument } from './metadata-document.ts';
 export type DataDirectory = {
   readonly path: string;
   readonly metadata: Metadata;
-  /** Nothing was here before: the directory was created, or was empty. */
+  /** Whether the directory had no server state before this start. */
   readonly isNew: boolean;
   readonly lock: DirectoryLock;
 };
 
 type Owner = { readonly clusterName: string; readonly nodeId: string };
 
-/** Opens the data directory of a server, or creates it; it belongs to one process at a time. */
+/** Opens or creates a server's data directory and locks it for this process. */
 export async function openDataDirectory(
   path: string,
   owner: Owner,
@@ -46,13 +46,12 @@ export function createDataDirectory(path: string, fileSystem: FileSystem): void 
     accessSync(path, constants.R_OK | constants.W_OK | constants.X_OK);
   } catch (error) {
     throw new StartupError(
-      `the data directory ${path} cannot be used: ${reasonOf(error)}; ` +
-        'choose another one with --data-dir, or mend its permissions',
+      `the data directory ${path} cannot be used: ${reasonOf(error)}; choose another one ` + 'with --data-dir, or fix its permissions',
     );
   }
 }
 
-/** Files that were being made when their process died: none of them was ever relied on. */
+/** Deletes temporary files left by a crash. No durable state depends on them. */
 function sweep(path: string, fileSystem: FileSystem): void {
   const names = fileSystem.list(path);
   for (const name of names) if (isTemporaryFile(name)) fileSystem.remove(join(path, name));
@@ -70,8 +69,7 @@ function openMetadata(
   const strays = fileSystem.list(path).filter(isStateFile);
   if (isNew && strays.length > 0) {
     throw new StartupError(
-      `the data directory ${path} holds ${strays[0]} but no metadata.json; ` +
-        'put the file back, or replace this server by one with an empty data directory',
+      `the data directory ${path} holds ${strays[0]} but no metadata.json; restore the ` + 'file, or replace this server with one that has an empty data directory',
     );
   }
   const metadata = new Metadata(adapter, newDocument({ ...owner, directoryId: randomUUID() }));
@@ -98,13 +96,13 @@ function refuseForeign(path: string, metadata: Metadata, owner: Owner): void {
 }
 
 const reasons: Readonly<Record<string, string>> = {
-  EEXIST: 'a file is in its place',
+  EEXIST: 'a file with that name exists',
   ENOTDIR: 'a part of its path is not a directory',
   EACCES: 'permission is denied',
   EPERM: 'permission is denied',
   EROFS: 'its file system is read-only',
   ENOSPC: 'the disk is full',
-  ENOENT: 'a link on its path leads nowhere',
+  ENOENT: 'its path contains a broken symlink',
 };
 
 const reasonOf = (error: unknown): string => {

@@ -3,13 +3,13 @@ import { z } from 'zod';
 import { StartupError } from '../../common/errors/startup-error.ts';
 import { leaseMaxMs } from '../../common/types.ts';
 
-/** Version 1 had no checksum; such files are read once, and written anew at the same start. */
+/** Version 1 has no checksum. Such a file is accepted and rewritten during the same startup. */
 export const formatVersion = 2;
 
 const count = z.number().int().nonnegative().max(Number.MAX_SAFE_INTEGER);
 const memberShape = z.object({
   id: z.string(),
-  // Not there before version 0.2; the configuration file knows it then.
+  // Missing in files from before release 0.2, where the configuration file supplies the address.
   address: z.string().default(''),
   directoryId: z.string().optional(),
   isVoter: z.boolean(),
@@ -17,102 +17,104 @@ const memberShape = z.object({
   hasMoved: z.boolean().default(false),
 });
 const positionShape = z.object({ term: count, index: count });
-/** What the log held for certain, so that one that holds less is never taken for a shorter one. */
+/** The log watermark: the range known to be durable, used to detect lost entries. */
 const logFloorShape = z.object({
-  /** Where the oldest file begins. */
+  /** First index of the oldest segment. */
   firstIndex: count,
-  /** Where the newest file begins: it is there, or something was lost. */
+  /** First index of the newest segment. If that segment is missing, data has been lost. */
   newestFirstIndex: count,
-  /** Everything up to this entry was on the disk. */
+  /** All entries up to this index were durable. */
   durableIndex: count,
 });
 export type LogFloor = z.infer<typeof logFloorShape>;
 
-/** What the archive of posted objects holds, so that a file that is missing is noticed. */
+/** The journal archive manifest: the range it should contain, used to detect missing files. */
 const archiveFloorShape = z.object({
-  /** Older objects were dropped, as the retention says. */
+  /** Earlier journal entries were dropped by retention. */
   firstSeq: count,
   lastSeq: count,
-  /** All posted objects of the log up to this entry are in it. */
+  /** All journal entries up to this log index have been archived. */
   throughIndex: count,
 });
 export type ArchiveFloor = z.infer<typeof archiveFloorShape>;
 
 /**
- * All that `metadata.json` holds. A field that is added here needs a default (for files that were
- * written before), and is changed by `Metadata.update`.
+ * Schema of `metadata.json`. The key names and their order are part of the stored format. A new
+ * field needs a default for existing files, and is written through `Metadata.update`.
  */
 const documentShape = z.object({
   formatVersion: count,
   clusterName: z.string(),
   nodeId: z.string(),
   directoryId: z.string().min(1),
-  /** Counts the boots, with some digits that are drawn. */
+  /** Increases on every start. The low bits are random. */
   incarnation: count,
   term: count,
   vote: z.string().optional(),
   config: z
     .object({
-      /** Not there before version 0.2: the next leader gives the cluster one. */
+      /** Missing in files from before release 0.2. The next leader assigns an ID. */
       clusterId: z.string().min(1).optional(),
       id: z.object({ term: count, version: count }),
       members: z.array(memberShape).readonly(),
     })
     .optional(),
-  /** The longest lease that it owes a leader. Not kept in version 1: it may owe its own then. */
+  /**
+   * The longest leader lease that this server may have granted and must honour after a restart.
+   * Missing in format 1, where the server's configured lease is assumed.
+   */
   leaseOwedMs: z.number().nonnegative().max(leaseMaxMs).optional(),
-  /** It has left its cluster, and a majority of the others is known to do without it. */
+  /** The server was removed from the cluster, and a majority is known to have accepted that. */
   isDeparted: z.boolean().default(false),
-  /** It lost a part of its log, and does not yet hold again what a leader has confirmed since. */
+  /** The server lost log entries and has not yet caught up to a position confirmed by a leader. */
   isRecovering: z.boolean().default(false),
-  /** It was put back from an older copy, and has heard so. */
+  /** The server has learned that its data directory was rolled back to an older copy. */
   isOutdated: z.boolean().default(false),
-  /** The newest boots of the others that it has heard of. */
+  /** The latest known incarnation of each peer. */
   knownBoots: z
     .array(z.object({ id: z.string(), directoryId: z.string(), incarnation: count }))
     .readonly()
     .default([]),
-  /** Known to be committed; never removed. */
+  /** A position known to be committed. Entries up to it must never be truncated. */
   committed: positionShape.optional(),
-  /** Where entries were removed last: the first of them, with the term of the last of them. */
+  /** The latest truncation: the index of the first removed entry and the term of the last. */
   removedFrom: positionShape.optional(),
   logFloor: logFloorShape.optional(),
   archiveFloor: archiveFloorShape.optional(),
 });
 export type MetadataDocument = z.infer<typeof documentShape>;
 
-/** Of a directory that has never been used. */
+/** Creates the metadata of a new data directory. */
 export const newDocument = (
   owner: Pick<MetadataDocument, 'clusterName' | 'nodeId' | 'directoryId'>,
 ): MetadataDocument =>
   documentShape.parse({ ...owner, formatVersion, incarnation: 0, term: 0, leaseOwedMs: 0 });
 
 /**
- * The text of the file, with a checksum of everything in it. Fields stand in the order of the
- * shape: so documents that say the same are the same text.
+ * Serializes the metadata with a checksum. Fields are written in schema order, so equal documents
+ * produce identical text.
  */
 export function encodeMetadata(document: MetadataDocument): string {
   const { data: content, error } = documentShape.safeParse({ ...document, formatVersion });
-  // The next start would refuse it: better none.
+  // Never write a file that the next startup would reject.
   if (error !== undefined) {
-    throw new Error(`metadata.json would not be readable: ${problemOf(error)}`);
+    throw new Error(`refusing to write an invalid metadata.json: ${problemOf(error)}`);
   }
   return `${JSON.stringify({ ...content, checksum: checksumOf(content) }, undefined, 2)}\n`;
 }
 
-/** What a file holds. Throws a StartupError that says what is wrong, and what to do. */
+/** Parses and verifies the file. Throws a StartupError that explains the problem and the remedy. */
 export function decodeMetadata(text: string, path: string): MetadataDocument {
   const { checksum, ...content } = parse(text, path);
   const found = content['formatVersion'];
   if (typeof found === 'number' && found > formatVersion) {
     throw new StartupError(
-      `${path} has format version ${found}, this program reads up to ${formatVersion}; ` +
-        'start the newer program that wrote it',
+      `${path} has format version ${found}, but this release reads up to ${formatVersion}; ` + 'run the newer release that wrote it',
     );
   }
   const isOfVersion1 = found === 1 && checksum === undefined;
   if (!isOfVersion1 && checksum !== checksumOf(content)) {
-    throw damaged(path, 'it is not as this server wrote it: its checksum is of other content');
+    throw damaged(path, 'checksum mismatch');
   }
   const result = documentShape.safeParse(withClusterName(content));
   if (result.success) return result.data;
@@ -123,15 +125,15 @@ function parse(text: string, path: string): Record<string, unknown> {
   try {
     return z.record(z.string(), z.unknown()).parse(JSON.parse(text));
   } catch {
-    throw damaged(path, 'it is not a JSON object');
+    throw damaged(path, 'not a JSON object');
   }
 }
 
-/** Before version 0.2 the name of the cluster was taken for its identity, and called so. */
+/** Files from before release 0.2 store the cluster name under the key `clusterId`. */
 const withClusterName = ({ clusterId, ...content }: Record<string, unknown>): object =>
   clusterId === undefined ? content : { ...content, clusterName: clusterId };
 
-/** Of the content alone: how the text is laid out does not matter. */
+/** Hashes the parsed content, so whitespace in the file does not matter. */
 const checksumOf = (content: object): string =>
   createHash('sha256').update(JSON.stringify(content)).digest('hex').slice(0, 32);
 
@@ -142,6 +144,5 @@ function problemOf(error: z.ZodError | undefined): string | undefined {
 
 const damaged = (path: string, what: string): StartupError =>
   new StartupError(
-    `${path} is damaged (${what}), and with it this server's vote; put back the file as it ` +
-      'was, or replace this server by one with an empty data directory (member replace)',
+    `${path} is corrupt (${what}), so this server's vote is unknown; restore the original ` + 'file, or replace this server with one that has an empty data directory (member ' + 'replace)',
   );

@@ -21,9 +21,8 @@ import {
 } from './metadata-document.ts';
 
 /**
- * Writes a document so that a crash leaves the old one or the new one, whole: to a temporary
- * file, synced, renamed over the old one, and the folder synced. (lowdb's own file adapter syncs
- * nothing.)
+ * Replaces a document atomically and durably: write a temporary file, fsync it, rename it, then
+ * fsync the directory. lowdb's own file adapter does not sync.
  */
 export class DurableJsonAdapter implements SyncAdapter<MetadataDocument> {
   readonly #path: string;
@@ -47,12 +46,12 @@ export class DurableJsonAdapter implements SyncAdapter<MetadataDocument> {
   }
 }
 
-/** What may be changed together: all of it is durable, or nothing. */
+/** Fields that can be updated in one atomic write. */
 export type MetadataPatch = Partial<
   DurableFacts & { readonly logFloor: LogFloor; readonly archiveFloor: ArchiveFloor }
 >;
 
-/** Term, vote and configuration on the disk. Every change is durable when the call returns. */
+/** Persists the term, vote and configuration. Every change is durable when the call returns. */
 export class Metadata implements MetadataStore {
   readonly #low: LowSync<MetadataDocument>;
 
@@ -125,29 +124,29 @@ export class Metadata implements MetadataStore {
     return this.#low.data.removedFrom as Position | undefined;
   }
 
-  /** Undefined in a directory that was made before floors were kept. */
+  /** The log watermark. Undefined in a data directory that predates watermarks. */
   get logFloor(): LogFloor | undefined {
     return this.#low.data.logFloor;
   }
 
-  /** Undefined in a directory that was made before, or has archived nothing yet. */
+  /** The archive manifest. Undefined if nothing is archived or the directory predates manifests. */
   get archiveFloor(): ArchiveFloor | undefined {
     return this.#low.data.archiveFloor;
   }
 
-  /** How the file differs from what is known, which was written into it; undefined: it does not. */
+  /** Rereads the file and describes how it differs from memory. Undefined if they match. */
   get damage(): string | undefined {
     try {
       const found = this.#low.adapter.read();
-      if (found === null) return 'it is missing';
+      if (found === null) return 'the file is missing';
       const isSame = encodeMetadata(found) === encodeMetadata(this.#low.data);
-      return isSame ? undefined : 'it holds something else than this server has written';
+      return isSame ? undefined : 'the content differs from what this server wrote';
     } catch (error) {
       return (error as Error).message;
     }
   }
 
-  /** Counts this boot, before anything is said in it; `draw`: from 0 to below 1. */
+  /** Persists a new incarnation. Call this before sending any message. `random` is in [0, 1). */
   beginIncarnation(draw: number): void {
     this.#write({ ...this.#low.data, incarnation: nextIncarnation(this.incarnation, draw) });
   }
@@ -160,7 +159,7 @@ export class Metadata implements MetadataStore {
     this.update({ config });
   }
 
-  /** Changes the named fields, and leaves the others as they are. */
+  /** Atomically updates the given fields. */
   update(patch: MetadataPatch): void {
     this.#write({ ...this.#low.data, ...patch });
   }
@@ -171,7 +170,7 @@ export class Metadata implements MetadataStore {
     try {
       this.#low.write();
     } catch (error) {
-      // What is not on the disk is not known either.
+      // Roll back, so that memory never holds state that is not on disk.
       this.#low.data = before;
       throw error;
     }

@@ -16,10 +16,9 @@ import type { FileSystem } from '../fs/file-system.ts';
 import { DamagedFile, FrameReader, FrameWriter } from '../fs/frames.ts';
 
 /*
- * A whole cluster in one file: a frame that says what it is, pieces of the records of the state and
- * of what people have posted, and a frame that counts the others. The first byte of a frame tells
- * its kind. In format 1 a frame held an item as a whole, and the end counted only frames; up to
- * format 2 records were JSON.
+ * Backup file format: a header frame, chunks of state records and journal batches, and a trailer
+ * frame with totals. The first byte of each frame is its kind. In format 1, each frame holds an
+ * entire item and the trailer has only a frame count. In formats 1 and 2, records are JSON.
  */
 const magic = Buffer.from('GRAFTBAK');
 const formatVersion = 3;
@@ -28,24 +27,24 @@ const pieceHeaderBytes = 24;
 const kinds = { header: 'H', record: 'R', batch: 'B', end: 'E' } as const;
 
 export type BackupHeader = {
-  /** Of the cluster that it was made of. */
+  /** Name of the cluster that was backed up. */
   readonly clusterName: string;
-  /** Its identity; undefined when it had none. */
+  /** ID of that cluster, if it had one. */
   readonly clusterId: string | undefined;
   readonly position: Position;
   readonly keys: number;
   readonly firstSeq: number;
   readonly lastSeq: number;
-  /** For people: when it was made, ISO 8601. */
+  /** Creation time in ISO 8601, for display only. */
   readonly madeAt: string;
 };
 
-/** Where a backup is until it is whole. */
+/** Returns the temporary path used while a backup is being written. */
 export const partPath = (path: string): string => `${path}.part`;
 
 /**
- * Writes the file; it gets its name when all of it is on the disk, and nothing is left of one that
- * fails. Returns its size. Throws a BrokenBackup when the parts are not what the header announces.
+ * Writes a backup atomically and returns its size. A failure leaves no file behind. Throws a
+ * CorruptBackupError if the items do not match the header.
  */
 export async function writeBackup(
   fileSystem: FileSystem,
@@ -116,7 +115,7 @@ const pieceIn = (kind: BackupPart['type'], frame: Buffer): BackupPiece => ({
   data: frame.subarray(pieceHeaderBytes),
 });
 
-/** What a file says of itself. Throws a DamagedFile. */
+/** Reads only the header. Throws a CorruptFileError if it is invalid. */
 export async function backupHeader(fileSystem: FileSystem, path: string): Promise<BackupHeader> {
   const file = await fileSystem.openToRead(path);
   try {
@@ -127,8 +126,8 @@ export async function backupHeader(fileSystem: FileSystem, path: string): Promis
 }
 
 /**
- * All parts in order, each checked. Throws a DamagedFile for a file that is not whole, perhaps only
- * at its end.
+ * Yields the verified items in order. Throws a CorruptFileError for a corrupt or incomplete file,
+ * possibly only after the last item.
  */
 export async function* readBackup(
   fileSystem: FileSystem,
@@ -139,7 +138,7 @@ export async function* readBackup(
     yield* partsIn(new FrameReader(file, path), path);
   } catch (error) {
     if (!(error instanceof BrokenBackup)) throw error;
-    throw new DamagedFile(`${path} is damaged: ${error.message}`);
+    throw new DamagedFile(`${path} is corrupt: ${error.message}`);
   } finally {
     await file.close();
   }
@@ -155,9 +154,9 @@ async function* partsIn(reader: FrameReader, path: string): AsyncGenerator<Backu
     if (letter === kinds.end) {
       demandEnd(rest, reader, count.totals);
       demandWhole(count.totals, header);
-      if (!joiner.isIdle) throw new BrokenBackup('an item in it is not whole');
+      if (!joiner.isIdle) throw new BrokenBackup('the last item is incomplete');
       if (await reader.isAtEnd()) return;
-      throw new DamagedFile(`${path} goes on behind its end, as if two files had been joined`);
+      throw new DamagedFile(`${path} has extra data after the end of the backup`);
     }
     const kind = kindIn(letter);
     const part = isOfPieces ? joiner.add(pieceIn(kind, rest)) : partOf(kind, rest);
@@ -165,13 +164,13 @@ async function* partsIn(reader: FrameReader, path: string): AsyncGenerator<Backu
     count.add(part);
     yield part;
   }
-  throw new DamagedFile(`${path} is cut off`);
+  throw new DamagedFile(`${path} is truncated`);
 }
 
 function kindIn(letter: string): BackupPart['type'] {
   if (letter === kinds.record) return 'record';
   if (letter === kinds.batch) return 'batch';
-  throw new BrokenBackup('something in it is of an unknown kind');
+  throw new BrokenBackup('a frame has an unknown kind');
 }
 
 function demandEnd(frame: Buffer, reader: FrameReader, found: BackupTotals): void {
@@ -179,7 +178,7 @@ function demandEnd(frame: Buffer, reader: FrameReader, found: BackupTotals): voi
     readonly frames: number;
     readonly totals?: BackupTotals;
   };
-  if (frames !== reader.frameCount - 1) throw new BrokenBackup('frames of it are missing');
+  if (frames !== reader.frameCount - 1) throw new BrokenBackup('the frame count does not match');
   demandSame(found, totals);
 }
 
@@ -188,7 +187,7 @@ type Beginning = { readonly header: BackupHeader; readonly isOfPieces: boolean }
 async function beginningOf(reader: FrameReader, path: string): Promise<Beginning> {
   await reader.begin(magic, 'backup');
   const frame = await reader.next();
-  if (frame === undefined) throw new DamagedFile(`${path} is cut off`);
+  if (frame === undefined) throw new DamagedFile(`${path} is truncated`);
   const isHeader = String.fromCharCode(frame[0] ?? 0) === kinds.header;
   const header = isHeader ? JSON.parse(frame.subarray(1).toString()) : {};
   switch (header.formatVersion) {
@@ -196,15 +195,14 @@ async function beginningOf(reader: FrameReader, path: string): Promise<Beginning
     case formatVersion:
       return { header, isOfPieces: true };
     case 1:
-      // What was called so was the name: clusters had no identity.
+      // Format 1 has no cluster ID and stores the cluster name under the key `clusterId`.
       return {
         header: { ...header, clusterName: header.clusterId, clusterId: undefined },
         isOfPieces: false,
       };
     default:
       throw new DamagedFile(
-        `${path} is of format version ${header.formatVersion}, and this program reads up to ` +
-          `${formatVersion}: restore it with the program that made it`,
+        `${path} has format version ${header.formatVersion}, but this release reads up to ` + `${formatVersion}; restore it with the release that created it`,
       );
   }
 }

@@ -4,9 +4,9 @@ import type { FileSystem } from '../fs/file-system.ts';
 import { DamagedFile, FrameReader, FrameWriter } from '../fs/frames.ts';
 
 /*
- * A snapshot file: a frame that says of what it is, frames with records of the state, and one that
- * counts the others: a file that is cut off is none. It gets its name when all of it is on the
- * disk; the name tells if it came from another server. In format 1 records were JSON.
+ * Snapshot file format: a header frame, one frame per state record, and a trailer whose frame count
+ * detects truncation. The file gets its final name once it is durable, and the name shows whether
+ * it was fetched from another server. In format 1, records are JSON.
  */
 const magic = Buffer.from('GRAFTSNP');
 const formatVersion = 2;
@@ -19,17 +19,17 @@ export const isSnapshotName = (name: string): boolean => namePattern.test(name);
 
 export type SnapshotHeader = {
   readonly clusterName: string;
-  /** Undefined in snapshots from before version 0.2, and in a restored one. */
+  /** Undefined in restored snapshots and in those from before release 0.2. */
   readonly clusterId: ClusterId | undefined;
   readonly position: Position;
-  /** In a restored one: of which content it was made; undefined elsewhere. */
+  /** Identifies the content that a restored snapshot was built from. Otherwise undefined. */
   readonly origin?: string | undefined;
-  /** The level of commands that whoever goes on from here must know; 1 in format 1. */
+  /** The feature level a server must support to continue from this snapshot. 1 in format 1. */
   readonly commandLevel: number;
 };
 export type SavedSnapshot = { readonly path: string; readonly sizeBytes: number };
 
-/** Paths of the snapshots in a directory, the newest first. */
+/** Lists the snapshot paths in a directory, newest first. */
 export const snapshotPaths = (fileSystem: FileSystem, directory: string): string[] =>
   fileSystem
     .list(directory)
@@ -39,8 +39,8 @@ export const snapshotPaths = (fileSystem: FileSystem, directory: string): string
     .map(name => join(directory, name));
 
 /**
- * Writes the records in pieces, so that the process does its other work in between; then the older
- * snapshots are removed. Returns undefined when `isStopped` became true meanwhile.
+ * Writes a snapshot in chunks, yielding to the event loop in between, then removes older snapshots.
+ * Returns undefined if `isStopped` became true during the write.
  */
 export async function writeSnapshot(
   fileSystem: FileSystem,
@@ -56,12 +56,12 @@ export async function writeSnapshot(
     const path = await nameSnapshot(fileSystem, directory, temporary, header.position, '');
     return { path, sizeBytes };
   } finally {
-    // Whatever has no name by now never gets one, and would only take room.
+    // If the temporary file still exists, the write failed or was stopped.
     await fileSystem.inBackground.remove(temporary);
   }
 }
 
-/** Returns the size of the file; undefined when it was given up. */
+/** Returns the file size, or undefined if the write was stopped. */
 async function writeRecords(
   fileSystem: FileSystem,
   temporary: string,
@@ -88,7 +88,7 @@ async function writeRecords(
   return writer.sizeBytes;
 }
 
-/** Gives a whole snapshot that came from another server its name. */
+/** Installs a completely downloaded snapshot under its final name. */
 export const keepFetched = (
   fileSystem: FileSystem,
   directory: string,
@@ -96,7 +96,7 @@ export const keepFetched = (
   position: Position,
 ): Promise<string> => nameSnapshot(fileSystem, directory, temporary, position, '-fetched');
 
-/** A snapshot that was made here stands for itself from now on: the log does not reach it. */
+/** Marks a local snapshot as fetched, which means that the log is not required to reach it. */
 export async function adoptAsFetched(
   fileSystem: FileSystem,
   directory: string,
@@ -120,13 +120,13 @@ async function nameSnapshot(
   const older = snapshotPaths(fileSystem, directory);
   const newer = older.find(other => indexOf(other) > index);
   if (newer !== undefined) {
-    // One that was fetched has overtaken it.
+    // A newer snapshot was fetched while this one was being written.
     await fileSystem.inBackground.remove(temporary);
     return newer;
   }
   const path = pathOf(directory, index, suffix);
   const { rename, remove, syncDirectory } = fileSystem.inBackground;
-  // Wherever it came from: a name is given to what survives a power cut, and to nothing else.
+  // Sync before renaming, so that a file with a snapshot name always survives a power failure.
   await syncFile(fileSystem, temporary);
   await rename(temporary, path);
   await syncDirectory(directory);
@@ -141,14 +141,16 @@ async function syncFile(fileSystem: FileSystem, path: string): Promise<void> {
 
 const indexOf = (path: string): number => Number(namePattern.exec(basename(path))?.[1]);
 
-/** Did the snapshot come from another server? Then the log may lie behind it. */
+/**
+ * Returns true for a snapshot from another server. The local log may end before such a snapshot.
+ */
 export const isFetched = (path: string): boolean => path.endsWith('-fetched.snap');
 
-/** Checks all of the file, and hands its records over in order. Throws a DamagedFile. */
+/** Verifies a snapshot and passes on its records in order. Throws a CorruptFileError if invalid. */
 export async function readSnapshot(
   fileSystem: Pick<FileSystem, 'openToRead'>,
   path: string,
-  /** What was written; of a file of format 1, a JSON text. */
+  /** Receives each encoded record, which is JSON text for a format 1 file. */
   onRecord: (record: Uint8Array) => void,
 ): Promise<SnapshotHeader & { readonly sizeBytes: number }> {
   const file = await fileSystem.openToRead(path);
@@ -162,14 +164,14 @@ export async function readSnapshot(
       last = next;
     }
     const counted = (textIn(last) as { frames?: number } | undefined)?.frames;
-    if (counted !== reader.frameCount - 1) throw new DamagedFile(`${path} is cut off`);
+    if (counted !== reader.frameCount - 1) throw new DamagedFile(`${path} is truncated`);
     return { ...header, sizeBytes: await file.sizeBytes() };
   } finally {
     await file.close();
   }
 }
 
-/** What a snapshot is of, without reading all of it. Throws a DamagedFile. */
+/** Reads only the header. Throws a CorruptFileError if it is invalid. */
 export async function snapshotHeader(
   fileSystem: FileSystem,
   path: string,
@@ -193,10 +195,10 @@ function headerOf(value: unknown, path: string): SnapshotHeader {
     origin,
     commandLevel = 1,
   } = (value ?? {}) as Partial<SnapshotHeader & { formatVersion: number }>;
-  // Before version 0.2 the name was taken for an identity, and called so.
+  // Snapshots from before release 0.2 store the cluster name under the key `clusterId`.
   const name = clusterName ?? clusterId;
   if (!readableVersions.includes(version) || name === undefined || position === undefined) {
-    throw new DamagedFile(`${path} is of another version than ${formatVersion}`);
+    throw new DamagedFile(`${path} has an unsupported header; expected format version ${formatVersion} or older`);
   }
   const { term, index } = position;
   return {
@@ -208,18 +210,18 @@ function headerOf(value: unknown, path: string): SnapshotHeader {
   };
 }
 
-/** Bytes of keys and values are characters below 256: one byte each, as long as all are. */
+/** Encodes JSON as Latin-1 (tag `L`) if every character fits in a byte, or else as UTF-8 (`U`). */
 function encode(record: object): Buffer {
   const text = JSON.stringify(record);
   const isWide = /[\u0100-\uffff]/.test(text);
   return Buffer.from(`${isWide ? 'U' : 'L'}${text}`, isWide ? 'utf8' : 'latin1');
 }
 
-/** Of format 1 when it bears no mark. */
+/** A frame without the record tag is a format 1 JSON record. */
 const recordIn = (payload: Buffer): Uint8Array =>
   payload[0] === recordMark[0] ? payload.subarray(1) : Buffer.from(JSON.stringify(textIn(payload)));
 
-/** Undefined where there is none. */
+/** Decodes a JSON frame. Returns undefined if the frame is missing or has another tag. */
 function textIn(payload: Buffer | undefined): unknown {
   const mark = String.fromCharCode(payload?.[0] ?? 0);
   if (payload === undefined || (mark !== 'U' && mark !== 'L')) return undefined;

@@ -22,7 +22,7 @@ const instance = (epoch: number, state: Instance['state']): Instance => ({
   ...{ message: utf8BytesOf(''), changedAtMs: 0 },
 });
 
-/** An agent whose server says what the test wants, on a clock that the test moves. */
+/** Runs an agent against a scripted backend, a fake driver and a manual clock. */
 class Stand {
   readonly reports: Report[] = [];
   readonly started: number[] = [];
@@ -32,9 +32,9 @@ class Stand {
   duties: Duties = { duties: [], leaseMs: 10_000, changes: 0 };
   nowMs = 0;
   #timers: { readonly atMs: number; readonly run: () => void }[] = [];
-  /** The driver cannot tell what runs. */
+  /** Makes the driver fail to list its running instances. */
   isSilent = false;
-  /** Answers to `begin`, when the test wants it. */
+  /** Completes the agent's pending registration. */
   begun: (epoch: number) => void = () => undefined;
 
   open(found: readonly number[] = []): Agent {
@@ -51,7 +51,7 @@ class Stand {
       problem: async () => undefined,
       version: async () => '1',
       found: async () => {
-        if (this.isSilent) throw new Error('it does not answer');
+        if (this.isSilent) throw new Error('the driver is unavailable');
         return found.map(epoch => ({
           ...{ instance: `one-${epoch}`, epoch },
           ...this.#run(`one-${epoch}`),
@@ -103,16 +103,16 @@ class Stand {
     });
     const stop = (): void => {
       this.ended.push(id);
-      end({ isSuccess: false, message: 'told to end' });
+      end({ isSuccess: false, message: 'stopped on request' });
     };
     return { addresses: [], ended, stop, kill: stop, check: async () => '' };
   }
 }
 
-/** What an agent does with what its server says, and without. */
+/** Test cases for the agent's reconciliation, lease expiry and shutdown. */
 export const agentCases: readonly Case[] = [
   {
-    title: 'what was placed before an agent began, it does not start, and gives up',
+    title: 'the agent gives up instances placed before it registered instead of starting them',
     play: async () => {
       const stand = new Stand();
       stand.want(instance(5, 'starting'), instance(6, 'running'), instance(12, 'starting'));
@@ -122,12 +122,12 @@ export const agentCases: readonly Case[] = [
       assert.deepEqual(stand.started, [12]);
       const [first, second] = stand.reports;
       assert.equal(`${first?.instance} ${first?.is}`, 'one-5 givenUp');
-      // It did run, and nobody knows how it went.
+      // This instance did run, so it is reported as ended rather than given up.
       assert.equal(`${second?.instance} ${second?.is}`, 'one-6 ended');
     },
   },
   {
-    title: 'what runs goes on while a server that was just started shows nothing yet',
+    title: 'the agent keeps adopted instances running while its server has stale state',
     play: async () => {
       const stand = new Stand();
       await stand.open([7]).start();
@@ -144,7 +144,7 @@ export const agentCases: readonly Case[] = [
     },
   },
   {
-    title: 'without news, all that runs ends with the lease',
+    title: 'the agent kills all instances when its lease expires',
     play: async () => {
       const stand = new Stand();
       stand.want(instance(12, 'starting'));
@@ -159,7 +159,7 @@ export const agentCases: readonly Case[] = [
     },
   },
   {
-    title: 'a lease from before the machine was started again counts for nothing',
+    title: 'the agent ignores a lease saved before a reboot',
     play: async () => {
       const stand = new Stand();
       stand.memory = { boot: 'yesterday', leaseEndsAtMs: 1e9, overlapping: [] };
@@ -170,7 +170,7 @@ export const agentCases: readonly Case[] = [
     },
   },
   {
-    title: 'what may run on where nobody is heard does so, also under the next agent',
+    title: 'an instance that may overlap outlives the lease, even after an agent restart',
     play: async () => {
       const stand = new Stand();
       stand.memory = { ...stand.memory, overlapping: ['one-7 7'] };
@@ -181,7 +181,7 @@ export const agentCases: readonly Case[] = [
     },
   },
   {
-    title: 'an agent that is told to end ends all, and says that others may begin it',
+    title: 'close stops all instances and tells the cluster that the node has left',
     play: async () => {
       const stand = new Stand();
       const agent = stand.open([7]);
@@ -195,7 +195,7 @@ export const agentCases: readonly Case[] = [
     },
   },
   {
-    title: 'an agent that is told to end waits for a driver that cannot tell what runs',
+    title: 'close waits for a driver that has not listed its instances',
     play: async () => {
       const stand = new Stand();
       stand.isSilent = true;
@@ -213,7 +213,7 @@ export const agentCases: readonly Case[] = [
     },
   },
   {
-    title: 'while a driver cannot tell what runs, nothing is taken for gone, and all ends in time',
+    title: 'instances of an unavailable driver are not reported missing, and still obey the lease',
     play: async () => {
       const stand = new Stand();
       stand.isSilent = true;

@@ -1,11 +1,11 @@
-/* What somebody may send, and what the answer names. */
+/* Invalid compose files, each with the error message it must produce. */
 
 type BadDocument = readonly [text: string, problem: RegExp];
 
 const document = (...lines: readonly string[]): string => lines.join('\n');
 const servicesOf = (type: string, ...lines: readonly string[]): string =>
   document('name: shop', `ServiceType: ${type}`, '', 'services:', ...lines);
-/** A process with one more line. */
+/** Builds a file with one process service and the given extra lines. */
 const web = (...lines: readonly string[]): string =>
   servicesOf(
     'Process',
@@ -13,7 +13,7 @@ const web = (...lines: readonly string[]): string =>
     '    command: [node, web.js]',
     ...lines.map(line => `    ${line}`),
   );
-/** A container, and what stands at the top beside it. */
+/** Builds a file with one container service, an extra service line and top-level lines. */
 const box = (line: string, ...top: readonly string[]): string =>
   document(servicesOf('Docker', '  web:', '    image: web', `    ${line}`), ...top);
 const constraints = (first: number): string =>
@@ -151,7 +151,7 @@ const wrong: readonly BadDocument[] = [
   [box('init: true', 'include: [other.yaml]'), /"include" is .*the rule "whole document" refuses/],
 ];
 
-/** Keys that are never allowed, whatever the servers allow. */
+/** Keys that are refused regardless of the server configuration. */
 const refused: readonly BadDocument[] = (
   [
     ['privileged: true', 'no more rights'],
@@ -168,6 +168,6 @@ const refused: readonly BadDocument[] = (
     ['extends: {service: other}', 'whole document'],
     ['env_file: .env', 'whole document'],
   ] as const
-).map(([line, rule]) => [box(line), new RegExp(`which the rule "${rule}" refuses`)]);
+).map(([line, rule]) => [box(line), new RegExp(`which violates the rule "${rule}"`)]);
 
 export const badDocuments: readonly BadDocument[] = [...unreadable, ...wrong, ...refused];

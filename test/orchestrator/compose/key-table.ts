@@ -2,7 +2,7 @@ import type { z } from 'zod';
 import { documentKeys } from '../../../src/orchestrator/compose/document-keys.ts';
 import { fateOf, type KeyFate } from '../../../src/orchestrator/compose/keys.ts';
 
-/* What becomes of each key of a compose file, as docs/services.md shows it: made from the shape. */
+/* Generates the key tables of docs/reference/compose.md from the schemas. */
 
 type Row = { readonly key: string; readonly fate: KeyFate };
 type Def = {
@@ -16,7 +16,7 @@ type Def = {
 };
 const defOf = (shape: z.ZodType): Def => shape.def as unknown as Def;
 
-/** What stands within it: the object behind defaults, short forms, lists and names. */
+/** Unwraps defaults, pipes, arrays and records to find the keys of the underlying object schema. */
 function keysOf(shape: z.ZodType | undefined): Readonly<Record<string, z.ZodType>> {
   if (shape === undefined) return {};
   const { type, innerType, in: before, out: after, element, valueType, shape: keys } = defOf(shape);
@@ -27,14 +27,14 @@ function keysOf(shape: z.ZodType | undefined): Readonly<Record<string, z.ZodType
 function rowsOf(keys: Readonly<Record<string, z.ZodType>>, path = ''): Row[] {
   return Object.entries(keys).flatMap(([name, shape]) => {
     const fate = fateOf(shape);
-    if (fate === undefined) throw new Error(`nobody says what becomes of ${path}${name}`);
+    if (fate === undefined) throw new Error(`${path}${name} is not marked as supported, ignored or refused`);
     const inner = rowsOf(keysOf(shape), `${path}${name}.`);
     const isSaidWithin = fate.says === 'as in compose' && inner.length > 0;
     return isSaidWithin ? inner : [{ key: path + name, fate }, ...inner];
   });
 }
 
-/** Keys of one fate, those with the same words together. */
+/** Renders the keys with the given status, one table row per distinct note. */
 function grouped(rows: readonly Row[], is: KeyFate['is']): string[] {
   const groups = new Map<string, string[]>();
   for (const { key, fate } of rows.filter(row => row.fate.is === is)) {

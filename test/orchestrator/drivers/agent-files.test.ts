@@ -8,7 +8,7 @@ import { overwrite } from '../../../src/orchestrator/drivers/overwrite.ts';
 import { startOf } from '../../../src/orchestrator/drivers/process/process-record.ts';
 import { moduleOf, sayLimited } from './limited.ts';
 
-/* What an agent leaves to the next one, on disks that take nothing more. */
+/* Tests that the agent's state files are safe on a full disk. */
 
 function folderFor(t: ExecutionContext): string {
   const folder = mkdtempSync(join(tmpdir(), 'gossip-raft-'));
@@ -16,7 +16,7 @@ function folderFor(t: ExecutionContext): string {
   return folder;
 }
 
-test('a text is written over the one before, whose room it keeps', t => {
+test('overwrite replaces the content without shrinking the file', t => {
   const path = join(folderFor(t), 'text');
   overwrite(path, '{"lease":1}');
   const { size } = statSync(path);
@@ -32,7 +32,7 @@ test('a text is written over the one before, whose room it keeps', t => {
   t.is(JSON.parse(readFileSync(path, 'utf8')), 3);
 });
 
-test('an agent ends the one before only where it can write that it has come', async t => {
+test('takeOver kills the previous agent only if the owner file is writable', async t => {
   const folder = folderFor(t);
   const path = join(folder, 'agent.json');
   const before = spawn('sleep', ['60']);

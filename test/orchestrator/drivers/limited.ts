@@ -1,10 +1,10 @@
 import { execFileSync } from 'node:child_process';
 
-/** The file of ours with this path, for a program of its own. */
+/** Returns the URL of a compiled source module, for importing in a child process. */
 export const moduleOf = (path: string): string =>
   new URL(`../../src/${path}.js`, import.meta.url).href;
 
-/** What a script says that the system gives no more than so much (`ulimit`). */
+/** Runs a script under a `ulimit` option and returns its stdout. */
 export const sayLimited = (limit: string, script: string): string =>
   execFileSync(
     'sh',

@@ -21,7 +21,7 @@ import { rotate } from '../../../src/orchestrator/logs/log-files.ts';
 import { OutputReader } from '../../../src/orchestrator/logs/log-reader.ts';
 import type { Driver, Running } from '../../../src/orchestrator/spec/driver.ts';
 
-/* What instances have written, and how long it stays. */
+/* Tests reading, rotation and retention of service logs. */
 
 const dayMs = 24 * 60 * 60 * 1000;
 const wanted = new AbortController().signal;
@@ -50,7 +50,7 @@ const workOf = (instance: string, service: string) => ({
   content: JSON.stringify({ services: [{ name: service }] }),
 });
 
-test('a reader misses nothing and repeats nothing, whatever files are begun', t => {
+test('the log reader neither skips nor repeats lines across a rotation', t => {
   const path = join(folderFor(t), 'output.log');
   appendFileSync(path, 'one\ntwo\nthr');
   const reader = new OutputReader(path);
@@ -73,7 +73,7 @@ test('a reader misses nothing and repeats nothing, whatever files are begun', t 
   t.deepEqual(new OutputReader(path).last(2), ['x'.repeat(1023), 'next']);
 });
 
-test('of a flood the end is kept, and on a full disk all that was there before', t => {
+test('rotation keeps the tail of an oversized log, and keeps older files on a full disk', t => {
   const path = join(folderFor(t), 'output.log');
   const sizeOf = (name: string): number | undefined =>
     statSync(name, { throwIfNoEntry: false })?.size;
@@ -89,14 +89,14 @@ test('of a flood the end is kept, and on a full disk all that was there before',
   rotate(path);
   t.deepEqual([sizeOf(path), sizeOf(`${path}.1`)], [3 * mebibyte, 4 * mebibyte]);
   t.is(sizeOf(`${path}.2`), undefined);
-  // What has filled it up gives it back.
+  // An oversized log is truncated even if it cannot be copied.
   fillDisk();
   fill(20);
   rotate(path);
   t.is(sizeOf(path), 0);
 });
 
-test('what begins while the log is asked what it knows keeps its files', async t => {
+test('a sweep keeps the files of an instance that starts during its cluster query', async t => {
   const outputs = new InstanceOutputs(folderFor(t));
   const home = join(dirname(write(outputs, 'fresh-3', 'words\n')), 'home');
   const agent = { instances: [] as string[] };
@@ -110,7 +110,7 @@ test('what begins while the log is asked what it knows keeps its files', async t
   t.true(existsSync(home));
 });
 
-test('outputs are found by deployment, service and instance, also by the next agent', async t => {
+test('logs are found by deployment, service and instance after an agent restart', async t => {
   const folder = folderFor(t);
   const driver = new InstanceOutputs(folder).noting(mock);
   await driver.start(workOf('calm-fox-1', 'web'), wanted);
@@ -123,7 +123,7 @@ test('outputs are found by deployment, service and instance, also by the next ag
   t.deepEqual(outputs.find({ deployment: 'blog' }), []);
 });
 
-test('what was written last a week ago goes, unless it runs', async t => {
+test('a sweep deletes logs older than a week unless the instance still exists', async t => {
   const outputs = new InstanceOutputs(folderFor(t));
   const driver = outputs.noting(mock);
   const paths = ['running-1', 'ended-2', 'fresh-3'].map(name => write(outputs, name, 'words\n'));
@@ -139,7 +139,7 @@ test('what was written last a week ago goes, unless it runs', async t => {
   t.deepEqual(outputs.find({ deployment: 'shop' }), ['running-1', 'fresh-3']);
 });
 
-test('of what has ended only the output stays, and nothing for a service of the same name', async t => {
+test('an ended instance keeps only its logs, and a reused ID inherits none', async t => {
   const outputs = new InstanceOutputs(folderFor(t));
   const driver = outputs.noting(mock);
   const paths = ['ended-2', 'fresh-3'].map(name => write(outputs, name, 'words\n'));

@@ -11,12 +11,12 @@ import { PublishedPorts } from '../../../src/orchestrator/proxy/published-ports.
 import { freePorts } from '../../fixtures/free-ports.ts';
 import { until } from '../../fixtures/until.ts';
 
-/* Connections to published ports, and through other agents. */
+/* Tests published ports and tunnels through other agents. */
 
 const host = '127.0.0.1';
 const large = Buffer.alloc(8 * 1024 * 1024, 'x');
 
-/** Answers only when it has heard everything, with its name and all that it has heard. */
+/** Starts a server that waits for end of input, then replies with its name and that input. */
 async function startService(t: ExecutionContext, name: string): Promise<string> {
   const server = createServer({ allowHalfOpen: true }, socket => {
     const heard: Buffer[] = [];
@@ -39,7 +39,7 @@ async function allOf(socket: Socket): Promise<string> {
   return Buffer.concat(heard).toString();
 }
 
-/** Says everything, ends, and then hears everything. */
+/** Sends the data, half-closes the connection and returns the full response. */
 async function askAt(port: number, words: Buffer | string): Promise<string> {
   const socket = connect({ port, host, allowHalfOpen: true });
   socket.end(words);
@@ -53,7 +53,7 @@ function publish(t: ExecutionContext): PublishedPorts {
 }
 const target = (address: string) => ({ address, door: undefined });
 
-test('each connection goes to the next instance, past one that is gone, and nothing is lost', async t => {
+test('the proxy balances connections, skips a dead instance and loses no data', async t => {
   const [port = 0, gone = 0] = await freePorts(2);
   const [one, two] = [await startService(t, 'one'), await startService(t, 'two')];
   const ports = publish(t);
@@ -66,7 +66,7 @@ test('each connection goes to the next instance, past one that is gone, and noth
   t.is((await askAt(port, large)).length, 'one'.length + large.length);
 });
 
-test('whoever connects while nothing runs waits for the next instance; others may not listen', async t => {
+test('a connection waits for an instance, and disallowed addresses are not bound', async t => {
   const [port = 0] = await freePorts(1);
   const ports = publish(t);
   const place = { host, port };
@@ -81,7 +81,7 @@ test('whoever connects while nothing runs waits for the next instance; others ma
   t.is(await asked, 'one hello ');
 });
 
-test('a port that somebody else has is taken when it is free, and given back', async t => {
+test('a busy port is bound once it is free, and released when unpublished', async t => {
   const other = createServer();
   const { port } = { port: Number((await listen(t, other)).split(':')[1]) };
   const ports = publish(t);
@@ -94,7 +94,7 @@ test('a port that somebody else has is taken when it is free, and given back', a
   t.deepEqual(ports.listensOn, []);
 });
 
-test('another agent passes connections on to its instances alone, and to members alone', async t => {
+test('an agent tunnels only to its own instances, and only with a valid token', async t => {
   const folder = mkdtempSync(join(tmpdir(), 'gossip-raft-'));
   t.teardown(() => rmSync(folder, { recursive: true }));
   const [own, foreign] = [await startService(t, 'own '), await startService(t, 'foreign ')];

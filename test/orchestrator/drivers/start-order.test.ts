@@ -8,15 +8,15 @@ const waiting = (name: string, ...others: readonly string[]) => ({
 const namesOf = (services: readonly { readonly name: string }[]): string =>
   services.map(({ name }) => name).join(' ');
 
-test('services start behind those that they wait for, else in the order of the deployment', t => {
+test('services start after their dependencies, otherwise in file order', t => {
   const services = [waiting('web', 'api', 'cache'), waiting('api', 'store'), waiting('cache')];
   t.is(namesOf(startOrder([...services, waiting('store')])), 'store api cache web');
   t.true(isPreparation(services, 'api'));
   t.false(isPreparation(services, 'web'));
 });
 
-test('a circle has no order, nor does a service that is not there', t => {
+test('startOrder rejects a dependency cycle and an unknown dependency', t => {
   const circle = [waiting('a', 'b'), waiting('b', 'c'), waiting('c', 'b')];
-  t.throws(() => startOrder(circle), { message: 'the services a, b, c, b wait for each other' });
+  t.throws(() => startOrder(circle), { message: 'the services a, b, c, b form a dependency cycle' });
   t.throws(() => startOrder([waiting('a', 'b')]), { message: /b, which is not there/ });
 });

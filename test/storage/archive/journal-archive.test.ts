@@ -25,7 +25,7 @@ async function readFrom(archive: JournalArchive, seq: number): Promise<ArchivedB
 }
 const everything = { maxBytes: undefined, maxAgeMs: undefined };
 
-test('batches are read from any object on, over files and restarts', async t => {
+test('batches can be read from any sequence number, across files and restarts', async t => {
   const disk = new SimulatedDisk();
   const archive = await JournalArchive.open(disk, directory);
   t.is(archive.firstSeq, undefined);
@@ -40,7 +40,7 @@ test('batches are read from any object on, over files and restarts', async t => 
   }
 });
 
-test('large files are divided, and a rule drops the oldest', async t => {
+test('the archive rolls over large files, and retention drops the oldest', async t => {
   const disk = new SimulatedDisk();
   const archive = await JournalArchive.open(disk, directory);
   await archive.add(inOrder(batches(1, 6, 9_000_000)), 100);
@@ -52,14 +52,14 @@ test('large files are divided, and a rule drops the oldest', async t => {
   t.is(archive.firstSeq, 5);
   const [middleMs = 0, newestMs = 0] = archive.files.map(({ wallMs }) => wallMs);
   await archive.drop({ ...everything, maxAgeMs: newestMs - middleMs }, newestMs + 1e6);
-  t.is(archive.firstSeq, 5, 'it is not older than that');
+  t.is(archive.firstSeq, 5, 'a file exactly at the age limit is kept');
   await archive.drop({ ...everything, maxAgeMs: newestMs - middleMs - 1 }, newestMs + 1e6);
   t.is(archive.firstSeq, 9);
   await archive.drop({ maxBytes: 1, maxAgeMs: 1 }, 1e9);
-  t.is(archive.firstSeq, 9, 'the newest file tells how far the archive reaches');
+  t.is(archive.firstSeq, 9, 'the newest file is always kept');
 });
 
-test('power loss anywhere leaves what was there, and perhaps what was added', async t => {
+test('a power loss during add keeps existing batches and adds all new ones or none', async t => {
   const whole = new SimulatedDisk();
   const first = await JournalArchive.open(whole, directory);
   await first.add(inOrder(batches(1, 4)), 20);
@@ -84,7 +84,7 @@ test('power loss anywhere leaves what was there, and perhaps what was added', as
   t.deepEqual(seen, new Set([8, 16]));
 });
 
-test('a changed byte is noticed', async t => {
+test('a bit flip in any byte of an archive file is detected', async t => {
   const disk = new SimulatedDisk();
   const archive = await JournalArchive.open(disk, directory);
   await archive.add(inOrder(batches(1, 2)), 20);
@@ -100,7 +100,7 @@ test('a changed byte is noticed', async t => {
   }
 });
 
-test('an archive knows where it begins, whatever becomes of its oldest file', async t => {
+test('the archive keeps its first sequence number when its oldest file is lost', async t => {
   const disk = new SimulatedDisk();
   const archive = await openArchive(disk);
   for (const [place, first] of [1, 21, 41].entries()) {
@@ -112,12 +112,12 @@ test('an archive knows where it begins, whatever becomes of its oldest file', as
   const [oldest = ''] = files();
   disk.remove(oldest);
   const again = await openArchive(disk);
-  t.is(again.firstSeq, 21, 'and not 41: the file from 21 on is lost, not dropped');
+  t.is(again.firstSeq, 21, 'the file starting at 21 was lost, not dropped');
   for (const path of files()) disk.remove(path);
   t.is((await openArchive(disk)).firstSeq, 21);
 });
 
-test('power loss anywhere in a drop leaves an archive without gap', async t => {
+test('a power loss during retention leaves no gap in the archive', async t => {
   const rule = { maxBytes: 1, maxAgeMs: undefined };
   const filled = async (): Promise<{ disk: SimulatedDisk; archive: JournalArchive }> => {
     const disk = new SimulatedDisk();
@@ -145,25 +145,25 @@ test('power loss anywhere in a drop leaves an archive without gap', async t => {
   }
 });
 
-test('whatever happens to a file, a reader gets the right objects or an error, and it can be put back', async t => {
+test('a corrupt archive file never yields wrong entries and can be repaired', async t => {
   t.deepEqual(await checkArchiveDamage(), []);
 });
 
-test('a power loss while files are added and dropped is no loss of objects', async t => {
+test('a power loss while adding and dropping files loses no journal entries', async t => {
   t.deepEqual(await checkArchiveCrashes(10), []);
 });
 
-test('objects age by the newest stamp where that is behind the clock of the server', async t => {
+test('retention measures age from the newest timestamp if it lags the server clock', async t => {
   const disk = new SimulatedDisk();
   const archive = await filledArchive(disk);
   const newestMs = archive.files.at(-1)?.wallMs ?? 0;
-  // The leader slept for two days: the stamps of its entries do not know.
+  // The leader was suspended for two days, which its entry timestamps do not reflect.
   const asleepMs = 48 * 60 * 60 * 1000;
   await archive.drop({ maxBytes: undefined, maxAgeMs: newestMs }, newestMs + asleepMs);
   t.is(archive.firstSeq, 1);
 });
 
-test('what is missing has a name, and what was dropped is not missing', async t => {
+test('a lost file is reported as a missing range, but a dropped file is not', async t => {
   const disk = new SimulatedDisk();
   const archive = await filledArchive(disk);
   t.deepEqual(archive.missing, []);
@@ -183,7 +183,7 @@ test('what is missing has a name, and what was dropped is not missing', async t 
   t.deepEqual(await readFrom(again, 9), batches(9, 12));
 });
 
-test('an archive of which nothing is left numbers what follows as before', async t => {
+test('sequence numbers continue after all archive files are lost', async t => {
   const disk = new SimulatedDisk();
   const archive = await filledArchive(disk);
   for (const { path } of archive.files) disk.remove(path);
@@ -194,19 +194,19 @@ test('an archive of which nothing is left numbers what follows as before', async
   t.deepEqual(await readFrom(empty, 33), batches(33, 2));
 });
 
-test('what was lost of the log before it was archived is added whole, once, or not at all', async t => {
+test('extend adds a range completely and once, or not at all', async t => {
   t.is(await checkExtending(), undefined);
 });
 
-test('what breaks off leaves no file, neither on the disk nor open, and can be had again', async t => {
+test('an interrupted transfer leaks no file and can be retried', async t => {
   t.is(await checkBrokenOff(), undefined);
 });
 
-test('a file that is dropped before it is read is no damage', async t => {
+test('reading a file dropped by retention does not report corruption', async t => {
   t.is(await checkDropped(), undefined);
 });
 
-test('who reads what is newer does not keep older files', async t => {
+test('a hold protects only the files from its sequence number onward', async t => {
   const disk = new SimulatedDisk();
   const archive = await JournalArchive.open(disk, directory);
   for (let first = 1; first <= 31; first += 10)

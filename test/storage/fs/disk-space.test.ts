@@ -20,13 +20,13 @@ import { SimulatedDisk } from '../simulated-disk.ts';
 const directory = '/data';
 const reserveBytes = 1000;
 
-const outOfRoom = (code = 'ENOSPC'): Error => Object.assign(new Error('no room'), { code });
+const outOfRoom = (code = 'ENOSPC'): Error => Object.assign(new Error('out of space'), { code });
 
-/** A disk that has as much room as the test says. */
+/** A simulated disk whose free space the test controls. */
 class SmallDisk extends SimulatedDisk {
   freeBytes = 1e6;
   lookCount = 0;
-  /** A quota: it takes less than there seems to be. */
+  /** Makes writes fail with EDQUOT although the disk reports free space. */
   isQuotaUsedUp = false;
   openedCount = 0;
 
@@ -45,7 +45,7 @@ class SmallDisk extends SimulatedDisk {
   }
 }
 
-test('writes are refused while there is still some room, and taken when there is plenty again', async t => {
+test('the disk counts as full before space runs out, and recovers only with ample space', async t => {
   const disk = new SmallDisk();
   const space = new DiskSpace(disk, directory, reserveBytes);
   const told: unknown[] = [];
@@ -61,17 +61,17 @@ test('writes are refused while there is still some room, and taken when there is
   t.deepEqual(told, [85]);
   t.false(space.isFull);
   disk.freeBytes = 900;
-  await until('it is full', () => space.isFull);
+  await until('the disk counts as full', () => space.isFull);
   disk.freeBytes = 1100;
   const { lookCount } = disk;
-  await until('it was looked at twice', () => disk.lookCount > lookCount + 1);
-  t.true(space.isFull, 'a little room is not enough');
+  await until('two more polls', () => disk.lookCount > lookCount + 1);
+  t.true(space.isFull, 'a little free space is not enough');
   disk.freeBytes = 500_000;
-  await until('there is room', () => !space.isFull);
+  await until('the disk has space again', () => !space.isFull);
   t.deepEqual(told, [85, true, false]);
 });
 
-test('what finds no room gets the reserve, and it is filled again when there is room', async t => {
+test('an out-of-space write uses the reserve, which is refilled when space returns', async t => {
   const disk = new SmallDisk();
   const space = new DiskSpace(disk, directory, reserveBytes);
   await space.start({ filling: () => undefined, full: () => undefined });
@@ -82,7 +82,7 @@ test('what finds no room gets the reserve, and it is filled again when there is 
   disk.errorAt = disk.operationCount + 1;
   await file.write(Buffer.from('entry'), 0);
   t.false(disk.paths().includes('/data/reserve'));
-  t.true(disk.paths().includes('/data/reserve-metadata'), 'votes have one of their own');
+  t.true(disk.paths().includes('/data/reserve-metadata'), 'the metadata reserve is separate');
   disk.errorAt = disk.operationCount + 1;
   reserved.writeAndSync('/data/metadata.json.new', 'vote');
   t.is(disk.readTextIfPresent('/data/metadata.json.new'), 'vote');
@@ -90,10 +90,10 @@ test('what finds no room gets the reserve, and it is filled again when there is 
   disk.errorAt = disk.operationCount + 1;
   await t.throwsAsync(file.write(Buffer.from('more'), 5), { message: /no space/ });
   disk.freeBytes = 1e6;
-  await until('it is filled', () => disk.paths().includes('/data/reserve'));
+  await until('the reserve is refilled', () => disk.paths().includes('/data/reserve'));
 });
 
-test('a log that finds no room waits for it; one whose sync fails never tries again', async t => {
+test('the log retries a write on a full disk, but never retries a failed sync', async t => {
   const largeBytes = 100_000;
   const disk = new SimulatedDisk();
   const told: number[] = [];
@@ -104,13 +104,13 @@ test('a log that finds no room waits for it; one whose sync fails never tries ag
   });
   log.append([entry(1, 1)], 0);
   await until('the first entry is durable', () => told.includes(1));
-  // Too large to be written through or to get zeros ahead: a write and a sync.
+  // This entry is too large for write-through or preallocation, so it takes one write and one sync.
   disk.errorAt = disk.operationCount + 1;
   log.append([entry(2, 1, largeBytes)], 0);
-  await until('the second one is durable, after a while', () => told.includes(2));
+  await until('the second entry is durable after a retry', () => told.includes(2));
   t.deepEqual(errors, []);
   log.append([entry(3, 1)], 0);
-  await until('the next file is begun', () => told.includes(3));
+  await until('the next segment is created', () => told.includes(3));
   disk.errorAt = disk.operationCount + 2;
   log.append([entry(4, 1, largeBytes)], 0);
   await until('the failure', () => errors.length > 0);
@@ -118,7 +118,7 @@ test('a log that finds no room waits for it; one whose sync fails never tries ag
   await log.close();
 });
 
-test('the reserve is for votes and entries: the archive gets nothing of it', async t => {
+test('the journal archive does not use the disk reserve', async t => {
   const path = mkdtempSync(join(tmpdir(), 'gossip-raft-reserve-'));
   t.teardown(() => rmSync(path, { recursive: true }));
   let isFull = false;
@@ -145,11 +145,11 @@ test('the reserve is for votes and entries: the archive gets nothing of it', asy
   t.teardown(() => storage.close());
   await storage.space.start({ filling: () => undefined, full: () => undefined });
   isFull = true;
-  await t.throwsAsync(storage.archive.add(inOrder(batches(1, 2)), 4), { message: 'no room' });
+  await t.throwsAsync(storage.archive.add(inOrder(batches(1, 2)), 4), { message: 'out of space' });
   t.true(existsSync(join(path, 'reserve')));
 });
 
-test('a quota that is used up is a full disk, at the start and later, and takes no more room', async t => {
+test('an exhausted quota counts as a full disk and leaves no partial reserve', async t => {
   const disk = new SmallDisk();
   disk.isQuotaUsedUp = true;
   const space = new DiskSpace(disk, directory, reserveBytes);
@@ -158,15 +158,15 @@ test('a quota that is used up is a full disk, at the start and later, and takes 
   t.teardown(() => space.stop());
   t.deepEqual([told, disk.paths(), disk.openCount], [[true], [], 0]);
   const { openedCount, lookCount } = disk;
-  await until('it was looked at twice', () => disk.lookCount > lookCount + 1);
-  t.is(disk.openedCount, openedCount, 'it is not tried again with every look');
+  await until('two more polls', () => disk.lookCount > lookCount + 1);
+  t.is(disk.openedCount, openedCount, 'the refill is not retried on every poll');
   t.true(space.isFull);
   disk.isQuotaUsedUp = false;
-  await until('there is room', () => !space.isFull);
+  await until('the disk has space again', () => !space.isFull);
   t.deepEqual(disk.paths(), ['/data/reserve', '/data/reserve-metadata']);
 });
 
-test('a disk that fails while the reserve is made is one sentence, and nothing stays open', async t => {
+test('an I/O error while creating the reserve fails startup and closes all files', async t => {
   const disk = new SmallDisk();
   disk.errorAt = disk.operationCount + 3;
   disk.errorCode = 'EIO';

@@ -13,32 +13,32 @@ import { entry, openLog, openMetadata } from '../crash-points.ts';
 import { entriesFrom, plain, readAll, readFrom } from '../log-entries.ts';
 import { SimulatedDisk } from '../simulated-disk.ts';
 
-/* What the log of a server does with its files, beyond the contract of all logs. */
+/* Tests segment handling and recovery, beyond the common `LogStore` contract. */
 
-/** The first entry of a file. On a slow machine the log falls silent, and files hold marks, too. */
+/** Reads a segment's first index from its name. Idle marks make the boundaries depend on timing. */
 const firstIn = (path: string): number => firstIndexOf(basename(path)) ?? 0;
 
-test('an entry that comes just as the log falls silent does not wait for the next one', async t => {
+test('an entry appended just as the log goes idle is written without delay', async t => {
   const disk = new SimulatedDisk();
   const durable: number[] = [];
   const count = 8;
   const { log } = await openLog(disk, {
     persisted: async (_: number, index: number) => {
       durable.push(index);
-      // Each one a little later than the one before.
+      // Delay each append by one more microtask, to hit every point in the end of the drain loop.
       for (let turn = 0; turn < index; turn += 1) await Promise.resolve();
       if (index < count) log.append([entry(index + 1, 1, 1)], 0);
     },
     failed: error => t.fail(error.message),
   });
   log.append([entry(1, 1, 1)], 0);
-  await until('all of them', () => durable.includes(count));
+  await until('all entries are durable', () => durable.includes(count));
   const ends = disk.content('/data/log-0000000000000001.wal').findLastIndex(byte => byte !== 0);
   await log.close();
-  t.true(ends < 96 + count * 56, 'no silence was noted between them');
+  t.true(ends < 96 + count * 56, 'no idle mark was written between the entries');
 });
 
-test('writes that wait for the disk share one sync', async t => {
+test('concurrent appends share a sync', async t => {
   const disk = new SimulatedDisk();
   const { log } = await openLog(disk);
   for (let index = 1; index <= 50; index += 1) log.append([entry(index, 1, 1)], 0);
@@ -46,11 +46,11 @@ test('writes that wait for the disk share one sync', async t => {
   t.true(log.syncCount < 5, `${log.syncCount} syncs for 50 appends`);
 });
 
-test('a log with a flipped bit, zeros, a cut or a file left out is whole, or says that it is not', async t => {
+test('recovery of a corrupt log returns every entry or reports the loss', async t => {
   t.deepEqual(await checkBitFlips(), []);
 });
 
-test('a missing part of the log is named; what lies before stays, the rest is put aside', async t => {
+test('a missing segment is reported, earlier ones are kept and later ones quarantined', async t => {
   const disk = await filledDisk(24);
   const [, second = '', third = ''] = disk.paths().filter(path => path.endsWith('.wal'));
   const [from, next] = [firstIn(second), firstIn(third)];
@@ -65,16 +65,16 @@ test('a missing part of the log is named; what lies before stays, the rest is pu
   t.true(openMetadata(disk).isRecovering);
 });
 
-test('a mark that was torn in a file that is full does no harm', async t => {
+test('a torn durability mark at the end of a full segment is harmless', async t => {
   const disk = new SimulatedDisk();
   const { log } = await openLog(disk);
   log.append(entriesFrom(1, 8), 0);
   const first = '/data/log-0000000000000001.wal';
   const before = (): number => disk.content(first).findLastIndex(byte => byte !== 0);
-  await until('the entries are there', () => before() > 700);
+  await until('the entries are written', () => before() > 700);
   const end = before();
-  // Written after a silence, without a sync.
-  await until('the mark is there', () => before() > end + 40);
+  // The log writes the mark when idle and does not sync it.
+  await until('the mark is written', () => before() > end + 40);
   log.append(entriesFrom(9, 3), 0);
   await log.close();
   const torn = disk.content(first);
@@ -86,7 +86,7 @@ test('a mark that was torn in a file that is full does no harm', async t => {
   await again.close();
 });
 
-test('a log of which nothing is left is not an empty one', async t => {
+test('losing every segment is reported instead of yielding a new, empty log', async t => {
   const disk = await filledDisk(24);
   for (const path of disk.paths().filter(one => one.endsWith('.wal'))) disk.remove(path);
   const { recovered, shortfall, log } = await openLog(disk);
@@ -96,10 +96,10 @@ test('a log of which nothing is left is not an empty one', async t => {
   t.is(shortfall?.heldBefore, 24);
 });
 
-test('a log that nobody else can rebuild is refused, and left as it is', async t => {
+test('a corrupt log that peers cannot rebuild fails startup and is left untouched', async t => {
   const disk = await filledDisk(24);
   const [first = ''] = disk.paths().filter(path => path.endsWith('.wal'));
-  // Just behind the first entry, whether or not a silence was marked there.
+  // Truncate just after the first entry, whether or not an idle mark follows it.
   disk.overwrite(first, disk.content(first).subarray(0, 200));
   const before = disk.afterKill();
   const alone = WriteAheadLog.open({
@@ -117,7 +117,7 @@ test('a log that nobody else can rebuild is refused, and left as it is', async t
   t.false(openMetadata(disk).isRecovering);
 });
 
-test('what is damaged below the snapshot does no harm: the log begins behind it', async t => {
+test('corruption in entries that the snapshot covers loses nothing', async t => {
   const disk = await filledDisk(40);
   const [first = '', second = '', third = ''] = disk.paths().filter(path => path.endsWith('.wal'));
   disk.overwrite(first, disk.content(first).fill(0, 200, 300));
@@ -135,7 +135,7 @@ test('what is damaged below the snapshot does no harm: the log begins behind it'
   );
 });
 
-test('a log that lost what follows the snapshot begins anew behind it, and is recovering', async t => {
+test('a log that lost entries after the snapshot restarts from it and reports the loss', async t => {
   const disk = await filledDisk(40);
   const snapshot = '/data/snapshot-0000000000000030.snap';
   await disk.openLogFile(snapshot);
@@ -147,7 +147,7 @@ test('a log that lost what follows the snapshot begins anew behind it, and is re
   t.regex(shortfall?.why ?? '', /corrupt at byte \d+, in entry \d+/);
   t.deepEqual(recovered.base, mark(1, 30, false).position);
   t.is(recovered.lastIndex, 30 as LogIndex);
-  t.false(disk.paths().includes(snapshot), 'it stands for itself now');
+  t.false(disk.paths().includes(snapshot), 'the snapshot is renamed as fetched');
   const { recovered: again, shortfall: none } = await openLog(
     disk,
     undefined,
@@ -158,7 +158,7 @@ test('a log that lost what follows the snapshot begins anew behind it, and is re
   t.is(none, undefined);
 });
 
-test('a failing disk is told once, and nothing is acknowledged after it', async t => {
+test('a disk failure is reported once, and nothing is acknowledged after it', async t => {
   const disk = new SimulatedDisk();
   const errors: string[] = [];
   const told: number[] = [];
@@ -183,11 +183,11 @@ const mark = (term: number, index: number, isFetched: boolean) => ({
   isFetched,
 });
 
-test('files that a snapshot holds are removed, and the log begins with one of its entries', async t => {
+test('compaction removes covered segments, and the first remaining entry becomes the base', async t => {
   const disk = await filledDisk(40);
   const { log } = await openLog(disk);
   const before = disk.paths().length;
-  t.is(await log.compact(3 as LogIndex), undefined, 'the first file holds more than that');
+  t.is(await log.compact(3 as LogIndex), undefined, 'the first segment extends past index 3');
   const baseIndex = (await log.compact(30 as LogIndex)) ?? 0;
   t.true(baseIndex > 10 && baseIndex <= 30);
   t.true(disk.paths().length < before);
@@ -205,7 +205,7 @@ test('files that a snapshot holds are removed, and the log begins with one of it
   await again.close();
 });
 
-test('a snapshot that came from elsewhere begins the log anew, unless the log holds it', async t => {
+test('a fetched snapshot resets the log unless the log contains its last entry', async t => {
   const disk = await filledDisk(40);
   const { recovered: held, log } = await openLog(disk, undefined, 200, mark(1, 30, true));
   t.is(held.base.index, 0 as LogIndex);
@@ -247,10 +247,10 @@ test('a log file of another data directory is refused', async t => {
   writeFileSync(join(folder, name), readFileSync(join(folder, name)).subarray(0, 50));
   const { recovered, log: reopened } = await open('directory-1');
   await reopened.close();
-  t.is(recovered.lastIndex, 0 as LogIndex, 'a file that was never begun is begun again');
+  t.is(recovered.lastIndex, 0 as LogIndex, 'a segment with an incomplete header is discarded');
 });
 
-test('who reads or cuts a log that has just begun anew meets nothing of the older one', async t => {
+test('reads and compaction right after a reset do not see the old log', async t => {
   const disk = new SimulatedDisk();
   const failed = (error: Error): void => t.fail(error.message);
   let durable = 0;
@@ -260,7 +260,7 @@ test('who reads or cuts a log that has just begun anew meets nothing of the olde
   const { log } = await openLog(disk, { persisted, failed });
   for (let first = 1; first < 100; first += 10) {
     log.append(entriesFrom(first, 10), 0);
-    await until('they are on the disk', () => durable === first + 9);
+    await until('the entries are durable', () => durable === first + 9);
   }
   t.true(log.files.length > 4);
   log.reset({ term: 1 as Term, index: 200 as LogIndex }, 1);
@@ -272,7 +272,7 @@ test('who reads or cuts a log that has just begun anew meets nothing of the olde
   await log.close();
 });
 
-test('what a failed sync has left in memory alone is on the disk after the next start', async t => {
+test('entries left in the page cache by a failed sync are durable after a restart', async t => {
   const disk = new SimulatedDisk();
   const first = await openLog(disk);
   first.log.append(entriesFrom(1, 1), 0);
@@ -283,7 +283,7 @@ test('what a failed sync has left in memory alone is on the disk after the next 
   };
   const { log } = await openLog(disk, { persisted: () => undefined, failed });
   disk.errorCode = 'EIO';
-  // It is written, and then synced.
+  // Let the write succeed and the following sync fail.
   disk.errorAt = disk.operationCount + 2;
   log.append(entriesFrom(2, 1), 0);
   await until('the sync has failed', () => hasFailed);

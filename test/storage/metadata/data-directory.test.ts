@@ -33,7 +33,7 @@ const sorted = (names: readonly string[]): string[] => names.toSorted((a, b) => 
 const stateOf = (pid: number): string =>
   readFileSync(`/proc/${pid}/stat`, 'utf8').split(') ')[1]?.[0] ?? '';
 
-test('what was being made when a process died is swept at the next start, and nothing else', async t => {
+test('startup removes temporary files left by a crash, and nothing else', async t => {
   const path = folder(t);
   (await openDataDirectory(path, owner, nodeFileSystem)).lock.release();
   const dead = ['snapshot.new', 'entries.new', 'metadata.json.new', 'snapshot.part'];
@@ -53,9 +53,9 @@ for (const { title, play } of dataDirectoryCases) {
 
 const testWithProc = testUnless(existsSync('/proc/self/stat') ? undefined : 'there is no /proc');
 
-testWithProc('a lock whose owner is dead and not yet reaped is none', async t => {
+testWithProc('a lock held by a zombie process is treated as stale', async t => {
   const path = folder(t);
-  // The shell becomes a sleep, which never asks for the exit code of its child.
+  // The shell execs `sleep`, which never reaps its child.
   const parent = spawn('sh', ['-c', 'sleep 0.01 & echo $!; exec sleep 60']);
   t.teardown(() => parent.kill('SIGKILL'));
   const [line] = await once(parent.stdout, 'data');
@@ -71,14 +71,14 @@ testWithProc('a lock whose owner is dead and not yet reaped is none', async t =>
   });
 });
 
-test('nobody but the owner may read what a server keeps', async t => {
+test('the data directory and its metadata are accessible only to their owner', async t => {
   const path = join(folder(t), 'n0');
   (await openDataDirectory(path, owner, nodeFileSystem)).lock.release();
   t.is(statSync(path).mode & 0o777, 0o700);
   t.is(statSync(join(path, 'metadata.json')).mode & 0o777, 0o600);
 });
 
-test('metadata that is older than the log beside it is refused', async t => {
+test('startup rejects metadata whose term is older than the log', async t => {
   const path = join(folder(t), 'n0');
   const open = () =>
     openServerStorage({

@@ -26,7 +26,7 @@ const version1 = {
   },
 };
 
-test('a document of version 1 is read as it is, and has a checksum after the first write', t => {
+test('format 1 metadata is readable and gains a checksum on the first write', t => {
   const disk = diskWith(version1);
   const metadata = open(disk);
   t.is(metadata.term, 4 as Term);
@@ -36,12 +36,12 @@ test('a document of version 1 is read as it is, and has a checksum after the fir
   metadata.beginIncarnation(0);
   const { formatVersion, checksum, incarnation } = documentOn(disk);
   t.is(formatVersion, 2);
-  t.is(incarnation, 1024, 'a later boot than any before, with digits that are drawn');
+  t.is(incarnation, 1024, 'the incarnation advances, with random low bits');
   t.regex(checksum, /^[0-9a-f]{32}$/);
   t.is(open(disk).vote, 'n2' as NodeId);
 });
 
-test('a document from which a member was taken by hand is refused, and so is one without its checksum', t => {
+test('edited metadata and metadata without its checksum are rejected', t => {
   const disk = diskWith(version1);
   open(disk).beginIncarnation(0);
   const sound = documentOn(disk);
@@ -60,7 +60,7 @@ test('a document from which a member was taken by hand is refused, and so is one
   }
 });
 
-test('a sound file is no damage, in whatever order its fields were named', t => {
+test('the corruption check ignores the order in which fields were set', t => {
   const metadata = open(diskWith(version1));
   const member = { hasMoved: false, isVoter: true, isLeaving: false, address: 'here:1' };
   metadata.persistConfig({
@@ -71,18 +71,18 @@ test('a sound file is no damage, in whatever order its fields were named', t => 
   t.is(metadata.damage, undefined);
 });
 
-test('what the next start would refuse is not written, and leaves what was there', t => {
+test('update rejects an out-of-range term and leaves the metadata unchanged', t => {
   const disk = diskWith(version1);
   const metadata = open(disk);
   metadata.beginIncarnation(0);
   t.throws(() => metadata.update({ term: (2 ** 60) as Term }), {
     message: /would not be readable/,
   });
-  t.is(metadata.term, 4 as Term, 'neither on the disk nor in memory');
+  t.is(metadata.term, 4 as Term, 'the in-memory term is unchanged');
   t.is(open(disk).term, 4 as Term);
 });
 
-test('a disk that takes no write leaves the facts as they were, in memory too', t => {
+test('a failed write leaves the in-memory metadata unchanged', t => {
   const disk = diskWith(version1);
   const metadata = open(disk);
   disk.errorAt = disk.operationCount + 1;

@@ -29,8 +29,8 @@ async function partsIn(disk: SimulatedDisk): Promise<BackupPart[]> {
 const texts = (parts: readonly BackupPart[]): string[] =>
   parts.map(part => Buffer.from(part.type === 'record' ? part.bytes : part.batch.data).toString());
 
-test('a backup is read as it was written, in frames of at most 256 KiB', async t => {
-  // As text it has 42 MiB, more than fits into a message.
+test('a backup round-trips, in frames of at most 256 KiB', async t => {
+  // This value is 42 MiB as JSON, too large for one message.
   const value = '\u0001'.repeat(7 * 1024 * 1024);
   const row = ['key', value, 'text/plain', 1, 2, 2, null];
   const bytes = Buffer.from(JSON.stringify({ t: 'keys', items: [row] }));
@@ -51,11 +51,11 @@ test('a backup is read as it was written, in frames of at most 256 KiB', async t
   } as BackupHeader);
 });
 
-test('a backup that was cut, changed, joined or patched anywhere is refused', async t => {
+test('a truncated, modified or concatenated backup is rejected', async t => {
   t.is(await checkBackupDamage(), undefined);
 });
 
-test('a backup that is refused says why in a sentence', async t => {
+test('the error for an invalid backup names the file and the cause', async t => {
   const disk = await sampleBackup(path);
   const whole = disk.content(path);
   for (const [content, message] of [
@@ -69,7 +69,7 @@ test('a backup that is refused says why in a sentence', async t => {
   }
 });
 
-test('parts that are not what was announced make no file, and leave none behind', async t => {
+test('writeBackup rejects items that do not match the header and leaves no file', async t => {
   const rest = sampleParts.slice(1);
   const batches = sampleParts.filter(({ type }) => type === 'batch');
   const records = sampleParts.filter(({ type }) => type === 'record');
@@ -93,7 +93,7 @@ test('parts that are not what was announced make no file, and leave none behind'
   }
 });
 
-test('a backup of format 1 is read', async t => {
+test('a format 1 backup is readable', async t => {
   const disk = new SimulatedDisk(new Map([[path, readFileSync('test/fixtures/format-1.backup')]]));
   const header = await backupHeader(disk, path);
   t.is(header.clusterName, 'gossip-raft');
@@ -109,7 +109,7 @@ test('a backup of format 1 is read', async t => {
   t.true(texts(parts)[0]?.startsWith('{"t":"head","appliedIndex":11,'));
 });
 
-test('a backup of a version to come is left to the program that made it', async t => {
+test('a backup with a newer format version is rejected', async t => {
   const disk = await sampleBackup(path, { ...sampleHeader, formatVersion: 4 } as BackupHeader);
   await t.throwsAsync(partsIn(disk), { message: /is of format version 4, and this program reads/ });
 });

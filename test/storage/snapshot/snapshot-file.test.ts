@@ -4,7 +4,7 @@ import { snapshotPaths, writeSnapshot } from '../../../src/storage/snapshot/snap
 import { SimulatedDisk } from '../simulated-disk.ts';
 import { checkSnapshotCrashes, directory, header, newest, recordsOf } from '../snapshot-crashes.ts';
 
-test('what was written is read, and only the newest stays', async t => {
+test('a snapshot round-trips, and only the newest is kept', async t => {
   const disk = new SimulatedDisk();
   await writeSnapshot(disk, directory, header(7), recordsOf(7));
   await writeSnapshot(disk, directory, header(20), recordsOf(20));
@@ -16,7 +16,7 @@ test('power loss at every write, sync and rename leaves the old snapshot or the 
   t.deepEqual(await checkSnapshotCrashes(20), []);
 });
 
-test('a snapshot that fails, or is given up, leaves no file', async t => {
+test('a failed or stopped snapshot write leaves no temporary file', async t => {
   const disk = new SimulatedDisk();
   const before = disk.operationCount;
   await writeSnapshot(disk, directory, header(7), recordsOf(7));
@@ -33,7 +33,7 @@ test('a snapshot that fails, or is given up, leaves no file', async t => {
   t.deepEqual(stopped.paths(), []);
 });
 
-test('every changed bit and every cut is noticed', async t => {
+test('every bit flip and truncation of a snapshot is detected', async t => {
   const disk = new SimulatedDisk();
   const path = '/data/snapshot-0000000000000007.snap';
   await writeSnapshot(disk, directory, header(7), recordsOf(7));

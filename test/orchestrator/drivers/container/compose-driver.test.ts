@@ -18,9 +18,9 @@ import { KubernetesDriver } from '../../../../src/orchestrator/drivers/container
 import { outputOf } from '../../../../src/orchestrator/logs/log-files.ts';
 import type { Work } from '../../../../src/orchestrator/spec/driver.ts';
 
-/* Where only commands reach an engine: what is called, by programs that only write it down. */
+/* Tests the CLI-based drivers against fake `docker` and `kubectl` programs. */
 
-/** Answers as the script says, and notes each call with what it was given to read. */
+/** Puts a shell script on the PATH that records the arguments of every call. */
 function fakeProgram(t: ExecutionContext, name: string, script: string) {
   const folder = mkdtempSync(join(tmpdir(), 'gossip-raft-commands-'));
   t.teardown(() => rmSync(folder, { recursive: true }));
@@ -42,7 +42,7 @@ const wanted = new AbortController().signal;
 const allow = { images: ['nginx'], mounts: [], pull: false };
 const hasDeployment = async () => true;
 
-test.serial('without a socket, containers are run by docker compose, a project each', async t => {
+test.serial('without an engine socket, each instance runs as a docker compose project', async t => {
   process.env['DOCKER_HOST'] = 'ssh://elsewhere';
   const { home, called } = fakeProgram(
     t,
@@ -69,7 +69,7 @@ test.serial('without a socket, containers are run by docker compose, a project e
     ports: ['127.0.0.1::80'],
     pull_policy: 'never',
   });
-  // Compose would put a variable of its own there.
+  // The dollar sign must be escaped, or Compose would interpolate it.
   t.true(file.services.web.environment.includes('PRICE=$$5'));
 
   const later = new DockerDriver({ home, allow, hasDeployment });
@@ -77,10 +77,10 @@ test.serial('without a socket, containers are run by docker compose, a project e
   t.like(found, [{ instance: 'calm-otter-3', epoch: 7 }]);
   running.stop();
   const end = await running.ended;
-  // As long as it does not know, it asks: without the program, for ever.
+  // Wait for the adopted handle too, or it would poll forever after the fake program is removed.
   await found[0]?.ended;
   t.false(end.isSuccess);
-  // Both of them have asked for its output, in one file.
+  // Both handles may have appended the output to the same log file.
   t.regex(end.message, /^web: exit code 3(\nweb {2}\| why)+$/);
   const project = name.replace('.compose.json', '');
   const commands = called().filter(line => line.startsWith(`compose -p ${project} -f `));
@@ -91,7 +91,7 @@ test.serial('without a socket, containers are run by docker compose, a project e
   t.false(existsSync(join(home.folder, name)));
 });
 
-test.serial('an output that docker compose has kept begins new files, too', async t => {
+test.serial('logs copied from docker compose are rotated', async t => {
   process.env['DOCKER_HOST'] = 'ssh://elsewhere';
   const { home } = fakeProgram(
     t,
@@ -111,7 +111,7 @@ test.serial('an output that docker compose has kept begins new files, too', asyn
   );
 });
 
-test.serial('what docker compose says when it fails is the reason', async t => {
+test.serial('a failed docker compose start reports its stderr and is cleaned up', async t => {
   process.env['DOCKER_HOST'] = 'ssh://elsewhere';
   const script = `case "$*" in *' up --detach') echo 'no such image' >&2; exit 17 ;; esac`;
   const { home, called } = fakeProgram(t, 'docker', script);
@@ -122,7 +122,7 @@ test.serial('what docker compose says when it fails is the reason', async t => {
   t.deepEqual(await new DockerDriver({ home, allow, hasDeployment }).found(), []);
 });
 
-test.serial('the socket of an engine is not mounted, whatever way leads to it', async t => {
+test.serial('a directory containing an engine socket cannot be mounted', async t => {
   process.env['DOCKER_HOST'] = 'ssh://elsewhere';
   const { home } = fakeProgram(t, 'docker', '');
   const before = process.env['XDG_RUNTIME_DIR'];
@@ -142,10 +142,10 @@ test.serial('the socket of an engine is not mounted, whatever way leads to it', 
   await t.throwsAsync(starting, { message: /leads to the socket of a container engine$/ });
 });
 
-test.serial('a driver whose note of the engine was lost looks for one anew', async t => {
+test.serial('the Docker driver rediscovers its backend if the marker file is empty', async t => {
   process.env['DOCKER_HOST'] = 'ssh://elsewhere';
   const { home } = fakeProgram(t, 'docker', '');
-  // The disk was full.
+  // A full disk leaves the marker file empty.
   writeFileSync(join(home.folder, 'containers'), '');
   const driver = new DockerDriver({ home, allow, hasDeployment });
   t.is(await driver.problem(), undefined);
@@ -162,7 +162,7 @@ const kubectl = `case "$*" in
   'get deployment '*) cat $state 2> /dev/null || true ;;
 esac`;
 
-test.serial('Kubernetes runs a Deployment for each instance, which goes with it', async t => {
+test.serial('the Kubernetes driver creates and deletes one Deployment per instance', async t => {
   const { home, called } = fakeProgram(t, 'kubectl', kubectl);
   const driver = new KubernetesDriver({ home, images: ['nginx'] });
   t.is(await driver.problem(), undefined);
@@ -176,7 +176,7 @@ test.serial('Kubernetes runs a Deployment for each instance, which goes with it'
   await found[0]?.ended;
   const name = /deployment\/(\S+)/.exec(called().find(line => line.startsWith('wait ')) ?? '')?.[1];
   t.true(called().some(line => line.startsWith(`delete deployment ${name} `)));
-  // Somebody else may have started it before, on a machine that is gone.
+  // The driver first deletes earlier runs, which a lost node may have left behind.
   const [first = ''] = called().filter(line => line.startsWith('delete '));
   t.regex(
     first,
@@ -185,7 +185,7 @@ test.serial('Kubernetes runs a Deployment for each instance, which goes with it'
   t.deepEqual(await driver.found(), []);
 });
 
-test.serial('an instance has ended when Kubernetes has replaced its pod', async t => {
+test.serial('an instance ends when Kubernetes replaces its pod', async t => {
   const { home } = fakeProgram(t, 'kubectl', kubectl);
   const driver = new KubernetesDriver({ home, images: ['nginx'] });
   const service = { name: 'web', image: 'nginx', ports: [80] };
@@ -196,7 +196,7 @@ test.serial('an instance has ended when Kubernetes has replaced its pod', async 
   t.deepEqual(await driver.found(), []);
 });
 
-test.serial('without kubectl, or a cluster behind it, the driver says so', async t => {
+test.serial('the Kubernetes driver is unavailable without kubectl or a reachable cluster', async t => {
   const { home } = fakeProgram(t, 'kubectl', 'echo "connection refused" >&2; exit 1');
   const driver = new KubernetesDriver({ home, images: ['nginx'] });
   t.is(await driver.problem(), 'kubectl: connection refused');

@@ -23,7 +23,7 @@ import { ServiceHealth } from '../../../../src/orchestrator/drivers/service-heal
 import { allowedPath, isImageAllowed } from '../../../../src/orchestrator/spec/allow-list.ts';
 import { serviceWorkShape } from '../../../../src/orchestrator/spec/unit-spec.ts';
 
-/* What an engine is asked for, and what it is never asked for. */
+/* Tests container requests and the allow-list checks that guard them. */
 
 const service = serviceWorkShape.parse({
   ...{ name: 'web', image: 'nginx', command: ['serve'], ports: [80], isReadOnly: true },
@@ -35,7 +35,7 @@ const service = serviceWorkShape.parse({
 const home = { cluster: 'test', node: 'n0', folder: '/data/services/n0' };
 const start = { instance: 'one', epoch: 7 };
 
-test('a container has limits, and no rights beyond those of any program', t => {
+test('a container request sets resource limits and drops all privileges', t => {
   const request = containerRequest(service, {
     ...{ name: 'one.7.web', environment: { KEY: 'secret' }, networks: ['inner'] },
     labels: { ...startLabels(home, start), ...serviceLabels(service, 1) },
@@ -51,13 +51,13 @@ test('a container has limits, and no rights beyond those of any program', t => {
       { Type: 'bind', Source: '/etc/key', Target: '/run/secrets/key', ReadOnly: true },
     ],
   });
-  // A service cannot say that it is another one, and its secrets are not in its labels.
+  // A service cannot override the ownership labels, and the labels contain no secrets.
   const labels = request.Labels ?? {};
   t.like(readLabels(labels), { ...start, serviceCount: 1, service: { name: 'web', ports: [80] } });
   t.false(JSON.stringify(labels).includes('secret'));
 });
 
-test('Kubernetes is told all that a service says, or refuses it', t => {
+test('the Kubernetes manifest maps service settings and rejects a non-numeric user', t => {
   const manifestFor = (fields: object) => {
     const content = JSON.stringify({ services: [{ name: 'web', image: 'nginx', ...fields }] });
     const work = { ...start, deployment: 'shop', unit: 'web', replica: 0, content };
@@ -86,7 +86,7 @@ test('Kubernetes is told all that a service says, or refuses it', t => {
   t.throws(() => manifestFor({ user: 'www' }), { message: /knows users by their numbers/ });
 });
 
-test('images are allowed by name and tag, or with all of their tags', t => {
+test('an allow-list entry matches one image tag, or all tags if it has none', t => {
   const allowed = ['nginx', 'docker.io/library/redis:7', 'localhost:5000/team/app'];
   const cases: readonly (readonly [string, boolean])[] = [
     ['nginx', true],
@@ -103,7 +103,7 @@ test('images are allowed by name and tag, or with all of their tags', t => {
   for (const [image, isAllowed] of cases) t.is(isImageAllowed(image, allowed), isAllowed, image);
 });
 
-test('the paths that are named are allowed, and nothing for lying in them', t => {
+test('only listed host paths are allowed, not paths inside them', t => {
   const folder = realpathSync(mkdtempSync(join(tmpdir(), 'gossip-raft-paths-')));
   t.teardown(() => rmSync(folder, { recursive: true }));
   const at = (name: string): string => join(folder, name);
@@ -122,27 +122,27 @@ test('the paths that are named are allowed, and nothing for lying in them', t =>
   t.throws(() => look('engine'), { message: /leads to the socket of a container engine$/ });
   t.throws(() => look('open/file'), { message: /open, which services may change$/ });
   t.throws(() => look('current'), { message: /open, which services may change$/ });
-  // What a service does that has `open`: the engine would give the next one all of the machine.
+  // A service that mounts `open` plants a symlink, which would expose the entire host to the next.
   rmdirSync(at('open/release'));
   symlinkSync('/', at('open/release'));
   t.throws(() => look('open/release'), { message: /is not allowed here$/ });
   t.throws(() => look('current'), { message: /which services may change$/ });
 });
 
-test('an engine that is named is the only one that is tried', t => {
+test('DOCKER_HOST replaces the default engine sockets', t => {
   t.deepEqual(engineSockets({ DOCKER_HOST: 'unix:///run/one.sock' }), ['/run/one.sock']);
   t.deepEqual(engineSockets({ DOCKER_HOST: 'tcp://elsewhere:2375' }), []);
   t.is(engineSockets({})[0], '/var/run/docker.sock');
 });
 
-test('how a container has ended is told in words', t => {
+test('container exit messages give the code, the signal and a likely memory limit kill', t => {
   t.is(endText(service, 3), 'exit code 3');
   t.is(endText(service, 143), 'exit code 143, killed by SIGTERM');
   t.regex(endText(service, 137), /most likely over its memory limit of 64 MiB$/);
   t.is(endText({ ...service, memoryMib: 0 }, 137), 'exit code 137, killed by SIGKILL');
 });
 
-test('a service is unwell when it was not well for as long as its tries take', async t => {
+test('a service becomes unhealthy only after its start period and retries have passed', async t => {
   let nowMs = 0;
   let found: string | undefined = 'no';
   const rule = { intervalMs: 1000, retries: 3, startMs: 2000 };
@@ -161,7 +161,7 @@ test('a service is unwell when it was not well for as long as its tries take', a
   await checkAt(4900, 'no');
   await checkAt(5500, 'no');
   await checkAt(6000, '');
-  // Too early for another look.
+  // The next probe is not due yet.
   await checkAt(6500, 'no');
   await checkAt(7000, 'no');
   await checkAt(8000, undefined);

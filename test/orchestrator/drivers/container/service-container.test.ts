@@ -8,9 +8,8 @@ import type { ContainerEngine } from '../../../../src/orchestrator/drivers/conta
 import { ServiceContainer } from '../../../../src/orchestrator/drivers/container/service-container.ts';
 import { serviceWorkShape } from '../../../../src/orchestrator/spec/unit-spec.ts';
 
-/* What is done with what a container says, by an engine that says what the test wants. */
 
-test('what a container says on a full disk is lost, and its agent lives', async t => {
+test('container output is dropped on a full disk without crashing the agent', async t => {
   const folder = mkdtempSync(join(tmpdir(), 'gossip-raft-'));
   t.teardown(() => rmSync(folder, { recursive: true }));
   const output = join(folder, 'output.log');

@@ -2,7 +2,7 @@ import test from 'ava';
 import { UnitRoom } from '../../../../src/orchestrator/drivers/container/unit-resources.ts';
 import { unitWorkShape } from '../../../../src/orchestrator/spec/unit-spec.ts';
 
-test('replicas on one server have volumes of their own, which stay the same', t => {
+test('each replica has its own volumes, which persist across restarts', t => {
   const home = { cluster: 'test', node: 'n0', folder: '/data' };
   const unit = unitWorkShape.parse({ services: [{ name: 'db' }], volumes: ['data'] });
   const volumesOf = (replica: number, epoch: number): readonly string[] => {

@@ -24,10 +24,10 @@ import { ServicePorts } from '../../../../src/orchestrator/drivers/process/servi
 import type { Running, Work } from '../../../../src/orchestrator/spec/driver.ts';
 import { until } from '../../../fixtures/until.ts';
 
-/* Real processes, as the agent of a server runs them. */
+/* Tests the process driver with real processes. */
 
 const node = process.execPath;
-/** Says what it was given, and serves until it is told to end. */
+/** A script that prints its environment and serves HTTP until it is stopped. */
 const server = `
   console.log(JSON.stringify({ ...process.env, cwd: process.cwd(), pid: process.pid }));
   require('node:http').createServer((_, answer) => answer.end('well')).listen(process.env.PORT);`;
@@ -61,9 +61,9 @@ function driverIn(t: ExecutionContext, commands: readonly string[] = [node]) {
 }
 
 const isWell = (running: Running): Promise<true> =>
-  until('it is well', async () => (await running.check()) === '' || undefined);
+  until('the instance is healthy', async () => (await running.check()) === '' || undefined);
 
-test('a process gets a folder, a port and its epoch, and nothing of ours', async t => {
+test("a process gets a directory, a port and its epoch, but not the agent's environment", async t => {
   process.env['SECRET_OF_OURS'] = 'x';
   const { start, output } = driverIn(t);
   const command = [node, '-e', server];
@@ -83,16 +83,16 @@ test('a process gets a folder, a port and its epoch, and nothing of ours', async
   t.like(await running.ended, { isSuccess: false });
 });
 
-test('a process begins in an empty folder each time, and what we write is not in it', async t => {
+test('each run starts in an empty directory that contains no agent files', async t => {
   const { start, output } = driverIn(t, ['sh']);
   const command = ['sh', '-c', 'ls -A; touch left; rm -rf ./* && echo removed && touch left'];
   for (const _ of ['first', 'second']) await (await start('one', { command })).ended;
   t.is(output('one'), 'removed\nremoved\n');
 });
 
-test('a health check has the environment of its service, which may write over its own', async t => {
+test("a health check gets the service's original environment", async t => {
   const { start } = driverIn(t, [node, 'env']);
-  // As databases do, to show in the list of processes what they are about.
+  // Wipe /proc/PID/environ, as databases do when they set their process title.
   const command = ['env', '-i', 'sleep', '60'];
   const isGiven = 'process.exit(process.env.PORT && process.env.PATH ? 0 : 1)';
   const health = {
@@ -103,45 +103,45 @@ test('a health check has the environment of its service, which may write over it
   t.pass();
 });
 
-test('what the processes of a service share counts once where its memory is limited', async t => {
+test('shared memory counts only once towards the memory limit', async t => {
   const { start, folder } = driverIn(t);
-  // They share the program at least.
+  // The processes share at least the pages of the Node.js binary.
   const family = `const { spawn } = require('node:child_process');
     for (let child = 0; child < 3; child += 1) spawn('${node}', ['-e', '${lasts}']);
     ${lasts}`;
   await start('one', { command: [node, '-e', family] });
   const [{ pid = 0 } = {}] = recordsIn(folder);
-  const [sum, taken] = await until('all of them run', async () => {
+  const [sum, taken] = await until('all processes are running', async () => {
     const counts = [await memoryMibOf(pid, Number.POSITIVE_INFINITY), await memoryMibOf(pid, 0)];
     return (counts[0] ?? 0) > 120 && counts;
   });
   t.true(Number(taken) > 10 && Number(taken) < 0.8 * Number(sum), `${taken} of ${sum} MiB`);
 });
 
-test('a service that takes more memory than it may is killed, and the reason is told', async t => {
+test('a service that exceeds its memory limit is killed with an explanation', async t => {
   const { start } = driverIn(t);
   const eats = 'const all = []; setInterval(() => all.push(Buffer.alloc(1e7, 1)), 50);';
   const { ended } = await start('one', { command: [node, '-e', eats], memoryMib: 150 });
   t.regex((await ended).message, /^killed: it had taken \d+ MiB of memory, and may take 150/);
 });
 
-test('a start that fails leaves no file open', async t => {
+test('a failed start leaks no file descriptor', async t => {
   const { start, folder } = driverIn(t);
-  // Nothing can be noted there.
+  // A directory in the way makes writing the process record fail.
   mkdirSync(join(folder, 'one.web.process.json.new'));
   await t.throwsAsync(start('one', { command: [node] }), { code: 'EISDIR' });
   const open = readdirSync('/proc/self/fd').flatMap(file => {
     try {
       return readlinkSync(`/proc/self/fd/${file}`);
     } catch {
-      // It was that of the folder.
+      // This was the descriptor of the directory listing itself.
       return [];
     }
   });
   t.false(open.includes(join(folder, 'one/output.log')));
 });
 
-test('no two services get the same port, also before they listen there', async t => {
+test('a reserved port is not assigned again until its instance ends', async t => {
   const drawn = [5, 5, 5, 6, 5, 7];
   const ports = new ServicePorts(async () => drawn.shift() ?? 8);
   t.deepEqual(await ports.take(1), [5]);
@@ -156,7 +156,7 @@ test('no two services get the same port, also before they listen there', async t
   t.deepEqual(await ports.take(2), [5, 7]);
 });
 
-test('an agent that comes later finds what runs, and ends it with all that it has started', async t => {
+test('a restarted agent adopts a running service and can stop it with its children', async t => {
   const { start, open, output } = driverIn(t);
   const family = `
     const { spawn } = require('node:child_process');
@@ -164,7 +164,7 @@ test('an agent that comes later finds what runs, and ends it with all that it ha
     process.on('SIGTERM', () => {});
     setInterval(() => {}, 1000);`;
   await start('two', { command: [node, '-e', family], stopGraceMs: 300 });
-  const child = await until('its child', () => {
+  const child = await until('the child PID is logged', () => {
     const pid = Number(output('two').trim());
     return pid > 0 ? pid : undefined;
   });
@@ -173,16 +173,16 @@ test('an agent that comes later finds what runs, and ends it with all that it ha
   t.is(others.length, 0);
   found?.stop();
   t.like(await found?.ended, { isSuccess: false });
-  await until('its child has ended, too', () => startOf(child) === undefined);
+  await until('the child has exited', () => startOf(child) === undefined);
   t.deepEqual(await open().found(), []);
 });
 
-test('a process whose number nobody has noted is found by its environment, and ended', async t => {
+test('a process whose PID was never recorded is found by its environment and killed', async t => {
   const { start, open, folder } = driverIn(t);
   const running = await start('six', { command: [node, '-e', 'setInterval(() => {}, 1000)'] });
   const [path = ''] = readdirSync(folder).filter(name => name.endsWith('.process.json'));
   const record = JSON.parse(readFileSync(join(folder, path), 'utf8'));
-  // Its agent was killed right behind the start.
+  // Simulate an agent that was killed right after spawning the process.
   writeFileSync(join(folder, path), JSON.stringify({ ...record, pid: 0, startedAt: '' }));
   const [found] = await open().found();
   t.is(found?.instance, 'six');
@@ -191,7 +191,7 @@ test('a process whose number nobody has noted is found by its environment, and e
   t.is(startOf(record.pid), undefined);
 });
 
-test('how a process has ended is told, with its last lines', async t => {
+test('the exit result contains the exit code and the last log lines', async t => {
   const { start } = driverIn(t);
   const fails = await start('three', {
     command: [node, '-e', 'console.error("why"); process.exit(3)'],
@@ -201,7 +201,7 @@ test('how a process has ended is told, with its last lines', async t => {
   t.like(await succeeds.ended, { isSuccess: true });
 });
 
-test('what is not allowed, or is not there, does not run', async t => {
+test('a disallowed or missing command is not started', async t => {
   const { start, driver, open } = driverIn(t, ['/usr/bin/env', '/nowhere/nothing']);
   await t.throwsAsync(start('five', { command: [node] }), { message: /is not allowed here/ });
   await t.throwsAsync(start('six', { command: ['../env'] }), { message: /is not allowed here/ });
@@ -211,7 +211,7 @@ test('what is not allowed, or is not there, does not run', async t => {
   t.deepEqual(await open().found(), []);
 });
 
-test('what a service has started ends before its place is free, also when it died first', async t => {
+test('orphaned children are killed before the exit is reported', async t => {
   const { start } = driverIn(t);
   const orphan = `
     const { spawn } = require('node:child_process');
@@ -226,7 +226,7 @@ test('what a service has started ends before its place is free, also when it die
 const says = (text: string, then = ''): string[] => [node, '-e', `console.log('${text}'); ${then}`];
 const serves = "require('node:net').createServer().listen(process.env.PORT);";
 
-test('services of a unit start in their order, find each other, and end together', async t => {
+test('services of a unit start in dependency order, discover each other and stop together', async t => {
   const { startAll, open, output } = driverIn(t);
   const isThere = "require('node:fs').existsSync('well') ? 0 : 1";
   const isWellLater = "setTimeout(() => require('node:fs').writeFileSync('well', ''), 300);";
@@ -262,7 +262,7 @@ test('services of a unit start in their order, find each other, and end together
   t.deepEqual(await open().found(), []);
 });
 
-test('a unit ends when one of its services does, or cannot begin', async t => {
+test('a unit ends when one of its services exits or fails to start', async t => {
   const { startAll, open } = driverIn(t);
   const web = { name: 'web', command: says('web', lasts) };
   const fails = { name: 'job', command: says('job', 'process.exit(3);') };
@@ -284,22 +284,22 @@ test('a unit ends when one of its services does, or cannot begin', async t => {
   t.deepEqual(await open().found(), []);
 });
 
-test('a process that its parent never asks after runs no more', async t => {
-  // It ends when its parent is `sleep`: a shell might ask.
+test('a zombie process counts as exited', async t => {
+  // The child exits only after its parent has become `sleep`, because a shell might reap it.
   const child = "setsid sh -c 'until grep -q sleep /proc/$PPID/comm; do :; done'";
   const parent = spawn('sh', ['-c', `${child} & echo $!; exec sleep 60`]);
   t.teardown(() => parent.kill());
   const [said] = await once(parent.stdout, 'data');
   const pid = Number(said);
-  await until('it has ended', () => startOf(pid) === undefined);
-  t.notThrows(() => process.kill(pid, 0), 'its number is taken');
+  await until('the child has exited', () => startOf(pid) === undefined);
+  t.notThrows(() => process.kill(pid, 0), 'the zombie still holds its PID');
   t.false(hasGroup({ pid, startedAt: '1' } as ProcessRecord));
 });
 
-test('what a service has started in a session of its own ends with it', async t => {
+test('a child that moved to its own session is killed with the service', async t => {
   const { start, output } = driverIn(t, ['sh']);
   const running = await start('one', { command: ['sh', '-c', 'setsid sleep 60 & echo $!; wait'] });
-  const pid = await until('it has started it', () => Number(output('one')));
+  const pid = await until('the child PID is logged', () => Number(output('one')));
   t.not(startOf(pid), undefined);
   running.kill();
   await running.ended;

@@ -12,9 +12,9 @@ import { bootId, sendSignal } from '../../../../src/orchestrator/drivers/process
 import { until } from '../../../fixtures/until.ts';
 import { moduleOf, sayLimited } from '../limited.ts';
 
-/* Whether a process is still the one that somebody has noted. */
+/* Tests whether process records identify the right processes. */
 
-/** A group of its own; its number. */
+/** Runs a script in its own process group and returns its PID. */
 function run(t: ExecutionContext, script: string, environment: NodeJS.ProcessEnv = {}): number {
   const env = { PATH: process.env['PATH'], ...environment };
   const { pid = 0 } = spawn('sh', ['-c', script], { detached: true, stdio: 'ignore', env });
@@ -28,15 +28,15 @@ const recordOf = (fields: Partial<ProcessRecord>): ProcessRecord => ({
   ...fields,
 });
 
-test('a number that was noted before the machine was started anew is that of others', async t => {
+test('a PID recorded before a reboot does not match a live process group', async t => {
   const pid = run(t, 'sleep 60 & exec true');
-  await until('the first of them has ended', () => startOf(pid) === undefined);
+  await until('the group leader has exited', () => startOf(pid) === undefined);
   t.true(hasGroup(recordOf({ pid, boot: bootId() })));
-  t.true(hasGroup(recordOf({ pid })), 'older versions do not say it');
+  t.true(hasGroup(recordOf({ pid })), 'older records have no boot ID');
   t.false(hasGroup(recordOf({ pid, boot: 'yesterday' })));
 });
 
-test('what an older version has started in its own folder is found', async t => {
+test('processes started with the HOME of an older version are found', async t => {
   const env = { HOME: join(tmpdir(), 'one'), SERVICE_EPOCH: '7', SERVICE_NAME: 'web' };
   const pid = run(t, 'exec sleep 60', env);
   const found = (epoch: number) => straysOf(recordOf({ epoch }), tmpdir());
@@ -45,7 +45,7 @@ test('what an older version has started in its own folder is found', async t => 
   t.deepEqual(found(8), []);
 });
 
-test('while too many files are open, nothing is taken for ended', async t => {
+test('running out of file descriptors is not mistaken for a process exit', async t => {
   const pid = run(t, 'exec sleep 60');
   const record = recordOf({ pid, startedAt: startOf(pid) ?? '' });
   const script = `
