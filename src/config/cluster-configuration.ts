@@ -169,7 +169,7 @@ const limitsShape = z.strictObject(
       .min(memoryQuotaMinBytes, { error: 'expected at least 16 MiB' })
       .max(mebibyte * mebibyte, { error: 'expected at most 1 TiB' })
       .optional(),
-    /** Maximum number of concurrent connections per gateway. Defaults to 4096. */
+    /** Maximum concurrent connections per gateway, not counting streams. Defaults to 4096. */
     httpConnectionsMax: positive('connections').default(4096),
     /** Open streams per gateway. Defaults to 10,000, or to `httpConnectionsMax` if higher. */
     httpStreamsMax: positive('streams').optional(),
@@ -209,7 +209,7 @@ const allowShape = z.strictObject(
     commands: namesOf('programs'),
     /** Allowed container images. A name without a tag allows all its tags. Defaults to none. */
     images: namesOf('images'),
-    /** Files and directory trees that containers may mount. Defaults to none. */
+    /** Exact paths that containers may mount; paths below them are rejected. Defaults to none. */
     mounts: namesOf('paths'),
     /** Addresses besides 127.0.0.1 on which ports may be published. Defaults to none. */
     addresses: z.array(hostSchema, { error: 'expected a list of addresses' }).default([]),

@@ -2,12 +2,13 @@ import { execFile } from 'node:child_process';
 import { readFileSync } from 'node:fs';
 import { promisify } from 'node:util';
 import test from 'ava';
+import { pages } from '../docs/pages.ts';
 import { TestCluster } from '../fixtures/test-cluster.ts';
 
 /* Runs the curl examples from the documentation and from error hints against a real cluster. */
 
 const run = promisify(execFile);
-const documents = ['README.md', 'docs/http.md', 'docs/operating.md'];
+const documents = pages.map(({ path }) => path);
 const base = 'http://127.0.0.1:8000';
 /** Time limit for curl, needed because a watch never ends. */
 const patienceSeconds = 3;
@@ -43,7 +44,7 @@ async function answerOf(line: string, url: string): Promise<{ status: number; te
 
 test('every curl example in the documentation succeeds and returns the documented fields', async t => {
   const examples = documents.flatMap(examplesOf);
-  t.true(examples.length >= 15, `${examples.length} lines`);
+  t.true(examples.length >= 35, `${examples.length} lines`);
   const cluster = await TestCluster.start(t);
   for (const { document, line, shown } of examples) {
     t.true(line.includes(base), `${document}: ${line}`);

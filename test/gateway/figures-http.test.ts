@@ -43,7 +43,7 @@ test.serial('state machine metrics track keys, leases, locks and journal entries
 });
 
 test('the documentation lists every metric', async t => {
-  const page = readFileSync('docs/operating.md', 'utf8');
+  const page = readFileSync('docs/reference/metrics.md', 'utf8');
   const names = [...(await metrics()).matchAll(/^# TYPE gossip_raft_(\w+) /gm)].map(
     ([, name]) => name,
   );

@@ -16,7 +16,7 @@ import { pathToFileURL } from 'node:url';
 
 /** Extracts the files in the guide by concatenating the code blocks labelled with each path. */
 export function filesOfPage(): ReadonlyMap<string, string> {
-  const page = readFileSync('docs/adding-a-machine.md', 'utf8');
+  const page = readFileSync('docs/guides/custom-state-machines.md', 'utf8');
   const pieces = new Map<string, string[]>();
   for (const [, path = '', code = ''] of page.matchAll(/^```ts (\S+)\n(.*?)^```$/gms)) {
     pieces.set(path, [...(pieces.get(path) ?? []), code]);

@@ -20,7 +20,7 @@ const read = (text: string) => {
     }),
   };
 };
-const pageName = 'docs/services.md';
+const pageName = 'docs/reference/compose.md';
 
 test('every bad document is refused with one sentence that says where and why', t => {
   t.true(badDocuments.length >= 40);

@@ -13,7 +13,7 @@ export class RemoteHistogram {
     this.#name = name;
     this.#bounds = bounds;
     const get = () => ({ name, help, type: 'histogram', values: this.#samples });
-    registry.registerMetric({ name, get } as unknown as Metric);
+    registry.registerMetric({ name, help, type: 'histogram', get } as unknown as Metric);
   }
 
   reset(): void {

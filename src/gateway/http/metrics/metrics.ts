@@ -142,6 +142,11 @@ export class GatewayMetrics {
     now('job_waiters', 'Requests waiting for jobs at this gateway', () => claims.waitingCount);
   }
 
+  /** The registered metrics, from which the reference page is generated. */
+  get definitions(): { name: string; help: string; type: unknown; labelNames?: string[] }[] {
+    return this.#registry.getMetricsAsArray();
+  }
+
   get contentType(): string {
     return this.#registry.contentType;
   }

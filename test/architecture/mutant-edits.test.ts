@@ -2,7 +2,7 @@ import test from 'ava';
 import { mutants } from '../mutants/mutants.ts';
 import { edited } from '../mutants/plant.ts';
 
-test('every planted bug has a name of its own, and one place for each of its edits', t => {
+test('every mutant has a unique name, and each of its edits matches exactly once', t => {
   t.is(new Set(mutants.map(({ name }) => name)).size, mutants.length);
   for (const mutant of mutants) t.notThrows(() => edited(mutant));
 });

@@ -1,0 +1,105 @@
+import { existsSync } from 'node:fs';
+import { dirname, join } from 'node:path';
+import test from 'ava';
+import { allowedImports } from '../architecture/modules.ts';
+import { sourcesIn } from '../architecture/sources.ts';
+import { captureAll, pages, readPage } from './pages.ts';
+
+const protocol = readPage('docs/internals/protocol.md');
+const sources = sourcesIn('src');
+const sourcesAndTests = [...sources, ...sourcesIn('test')];
+
+const countTo = (length: number): string[] => Array.from({ length }, (_, index) => `${index + 1}`);
+const toAnchor = (heading: string): string =>
+  heading
+    .toLowerCase()
+    .replaceAll(/[^\w -]/g, '')
+    .replaceAll(' ', '-');
+
+test('protocol rules and invariants are numbered consecutively', t => {
+  const rules = captureAll(protocol, /\*\*Rule (\d+)\./g);
+  const invariants = captureAll(protocol, /^\| I(\d+) \|/gm);
+  t.true(rules.length >= 11 && invariants.length >= 13);
+  t.deepEqual(rules, countTo(rules.length));
+  t.deepEqual(invariants, countTo(invariants.length));
+});
+
+test('every rule and invariant that the code cites exists in the protocol', t => {
+  for (const { path, text } of sourcesAndTests) {
+    for (const number of captureAll(text, /\b[Rr]ule (\d+)\b/g)) {
+      t.true(protocol.includes(`**Rule ${number}.`), `${path} cites rule ${number}`);
+    }
+    for (const number of captureAll(text, /\bI(\d+)(?=[:) ,.])/g)) {
+      t.true(protocol.includes(`| I${number} |`), `${path} cites I${number}`);
+    }
+    t.notRegex(text, /\bprotocol(\.md)? P\d/, `${path} cites a nonexistent section`);
+  }
+});
+
+test('every source path in a page exists, relative to the repository root', t => {
+  const roots = new Set([
+    'src',
+    'test',
+    'docs',
+    'proto',
+    'scripts',
+    ...Object.keys(allowedImports),
+  ]);
+  const missing = pages.flatMap(({ path, text }) =>
+    captureAll(text, /`(?:\.\/)?([a-z][\w.-]*(?:\/[\w.-]+)+)`/g)
+      .filter(name => roots.has(name.split('/')[0] ?? '') && !existsSync(name))
+      .map(name => `${path}: ${name}`),
+  );
+  t.deepEqual(missing, []);
+});
+
+test('every page that the code mentions exists', t => {
+  const missing = sourcesAndTests.flatMap(({ path, text }) =>
+    captureAll(text, /\b(docs\/[\w/-]+\.md)/g)
+      .filter(page => !existsSync(page))
+      .map(page => `${path}: ${page}`),
+  );
+  t.deepEqual(missing, []);
+});
+
+test('every npm script that a page mentions exists', t => {
+  const { scripts } = JSON.parse(readPage('package.json')) as { scripts: object };
+  const names = pages.flatMap(({ text }) => captureAll(text, /npm run (\w[\w:]*)/g));
+  t.deepEqual(
+    names.filter(name => !(name in scripts)),
+    [],
+  );
+});
+
+test('the architecture page has a table row for every module', t => {
+  const page = readPage('docs/internals/architecture.md');
+  t.deepEqual(
+    Object.keys(allowedImports).filter(name => !page.includes(`| \`${name}\` |`)),
+    [],
+  );
+});
+
+test('every message quoted in the troubleshooting page occurs in the source', t => {
+  // Join string literals that are split across lines.
+  const code = sources.map(({ text }) => text.replaceAll(/['"`] \+\s+['"`]/g, '')).join('\n');
+  const messages = captureAll(readPage('docs/operations/troubleshooting.md'), /^\| `([^`]+)`/gm);
+  t.true(messages.length >= 20);
+  const fragments = messages.flatMap(message => message.split('…'));
+  t.deepEqual(
+    fragments.filter(fragment => !code.includes(fragment)),
+    [],
+  );
+});
+
+test('every relative link points to an existing file and heading', t => {
+  for (const { path, text } of pages) {
+    for (const link of captureAll(text, /\]\((?!https?:)([^)]+)\)/g)) {
+      const [file = '', anchor] = link.split('#');
+      const target = file === '' ? path : join(dirname(path), file);
+      t.true(existsSync(target), `${path}: ${link}`);
+      if (anchor === undefined) continue;
+      const anchors = captureAll(readPage(target), /^#+ (.+)$/gm).map(toAnchor);
+      t.true(anchors.includes(anchor), `${path}: ${link}`);
+    }
+  }
+});

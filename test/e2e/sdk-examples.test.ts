@@ -1,0 +1,27 @@
+import { execFile } from 'node:child_process';
+import { copyFileSync, mkdirSync, symlinkSync, writeFileSync } from 'node:fs';
+import { join } from 'node:path';
+import { promisify } from 'node:util';
+import test from 'ava';
+import { captureAll, pages } from '../docs/pages.ts';
+import { TestCluster } from '../fixtures/test-cluster.ts';
+
+const run = promisify(execFile);
+
+for (const { path, text } of pages) {
+  for (const [index, example] of captureAll(text, /^```js\n(.*?)^```$/gms).entries()) {
+    test.serial(`JavaScript example ${index + 1} of ${path} runs and exits cleanly`, async t => {
+      const startsOwnServers = example.includes('runServer');
+      const cluster = await (startsOwnServers
+        ? TestCluster.create(t)
+        : TestCluster.start(t, { count: 1 }));
+      const cwd = cluster.folder;
+      copyFileSync(join(cwd, 'client.json'), join(cwd, 'cluster-configuration.json'));
+      mkdirSync(join(cwd, 'node_modules'));
+      symlinkSync(process.cwd(), join(cwd, 'node_modules/gossip-raft'));
+      writeFileSync(join(cwd, 'example.mjs'), example);
+      const { stderr } = await run(process.execPath, ['example.mjs'], { cwd, timeout: 60_000 });
+      t.is(stderr, '');
+    });
+  }
+}
