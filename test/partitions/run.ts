@@ -28,7 +28,7 @@ const { servers, seconds, only, 'at-once': atOnce } = values;
 /** Runs one scenario in isolated namespaces. Returns undefined if it could not be measured. */
 async function play(cut: Cut, count: number): Promise<Result | undefined> {
   const folder = join('results', 'cuts', `${count} ${cut.name}`.replaceAll(/\W+/g, '-'));
-  const program = [process.execPath, join('dist', 'test', 'cuts', 'machine.js')];
+  const program = [process.execPath, join('dist', 'test', 'partitions', 'machine.js')];
   const code = await runApart([...program, cut.name, String(count), seconds, folder]);
   if (code !== 0) return undefined;
   const figures = readFileSync(join(folder, 'figures.json'), 'utf8');
