@@ -212,7 +212,7 @@ function usedBy(members: readonly Member[]) {
     cpuUs: {
       leader: cpuOfProcesses(pidsOf('leader')),
       follower: cpuOfProcesses(pidsOf('follower')),
-      'gateway': cpuOfProcesses(pidsOf('gateway')),
+      gateway: cpuOfProcesses(pidsOf('gateway')),
     },
     bytes: bytesSent(leader, new Set(pidsOf('follower').map(({ pid }) => pid))),
   };

@@ -75,7 +75,11 @@ async function sendEach(
     }
   };
   const killing = async (): Promise<void> => {
-    await until('half of the messages to be sent', () => outcomes.size >= messages.length / 2, patienceMs);
+    await until(
+      'half of the messages to be sent',
+      () => outcomes.size >= messages.length / 2,
+      patienceMs,
+    );
     const leader = await cluster.leader();
     await cluster.kill(leader);
     cluster.startServer(leader);

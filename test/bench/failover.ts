@@ -13,7 +13,7 @@ import { print, told } from './measured.ts';
  */
 
 /** SIGSTOP acts like a network partition: the process neither responds nor refuses connections. */
-const faults = ['kill -9', 'SIGSTOP', 'hand-over'] as const;
+const faults = ['kill -9', 'SIGSTOP', 'transfer'] as const;
 type Fault = (typeof faults)[number];
 
 /** A cluster whose leader the benchmark removes. */

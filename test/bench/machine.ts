@@ -26,7 +26,8 @@ export function describeMachine(): readonly (readonly [what: string, text: strin
 function commit(): string {
   const git = (...words: string[]): string =>
     spawnSync('git', words, { cwd: packageRoot, encoding: 'utf8' }).stdout?.trim() ?? '';
-  const changed = git('status', '--porcelain', '--', 'src') === '' ? '' : ', with uncommitted changes';
+  const changed =
+    git('status', '--porcelain', '--', 'src') === '' ? '' : ', with uncommitted changes';
   return `${git('rev-parse', '--short', 'HEAD') || 'unknown'}${changed}`;
 }
 

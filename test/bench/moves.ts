@@ -29,7 +29,10 @@ export async function benchMoves(countText = '20'): Promise<void> {
     await visitors.leave();
     const seconds = (performance.now() - beganAtMs) / 1000;
     const count = visitors.tookMs.length + visitors.failures.length;
-    print('moves', `${tookMs.length}, each ${told(tookMs, 0)} ms until the old instance is removed`);
+    print(
+      'moves',
+      `${tookMs.length}, each ${told(tookMs, 0)} ms until the old instance is removed`,
+    );
     print('connections', `${count}, ${(count / seconds).toFixed(0)} per second`);
     print('failed', `${visitors.failures.length} ${[...new Set(visitors.failures)].join('; ')}`);
     print('latency from connect to response', `${told(visitors.tookMs, 1)} ms`);

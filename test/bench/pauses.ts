@@ -1,8 +1,6 @@
-import { join } from 'node:path';
-import { pathToFileURL } from 'node:url';
 import type { TestCluster } from '../fixtures/test-cluster.ts';
 
-const telling = pathToFileURL(join(import.meta.dirname, 'tell-pauses.js')).href;
+const telling = new URL('./tell-pauses.js', import.meta.url).href;
 
 /**
  * Starts all servers with event-loop stall logging, which uses more CPU than 1,000 idle workers.
@@ -13,7 +11,9 @@ export function startTelling(cluster: TestCluster): void {
 
 /** Parses server output and returns the worst maximum and p99 stall, in milliseconds. */
 export function pausesIn(outputs: readonly string[]) {
-  const told = outputs.flatMap(text => [...text.matchAll(/stalled for ([\d.]+) ms.* ([\d.]+) ms/g)]);
+  const told = outputs.flatMap(text => [
+    ...text.matchAll(/stalled for ([\d.]+) ms.* ([\d.]+) ms/g),
+  ]);
   const most = (place: number): number => Math.max(...told.map(words => Number(words[place])));
   return { pause: most(1), usualPause: most(2) };
 }

@@ -129,7 +129,11 @@ async function loseServers(fleet: Fleet, count: number): Promise<void> {
       }),
     );
     cluster.startServer(id);
-    await until('the node to rejoin', async () => (await fleet.nodes().catch(() => 0)) === 3, patienceMs);
+    await until(
+      'the node to rejoin',
+      async () => (await fleet.nodes().catch(() => 0)) === 3,
+      patienceMs,
+    );
   }
   print('kill -9 of a server, until services are healthy', `${told(tookMs, 0)} ms`);
   await removeAll(fleet, ['shop']);
@@ -169,7 +173,11 @@ async function standStill(fleet: Fleet, count: number): Promise<void> {
     await closely(isSucceeded);
     if (isDoubled) doubled += 1;
     cluster.signal(node, 'SIGCONT');
-    await until('the node to rejoin', async () => (await fleet.nodes().catch(() => 0)) === 3, patienceMs);
+    await until(
+      'the node to rejoin',
+      async () => (await fleet.nodes().catch(() => 0)) === 3,
+      patienceMs,
+    );
   }
   print(`SIGSTOP until the instance stops, ${count} trials`, `${told(goneMs, 0)} ms (limit 3500)`);
   print('trials with overlapping instances', `${doubled}`);
@@ -183,10 +191,7 @@ async function drainThousand(fleet: Fleet): Promise<void> {
     await fleet.send(id, thousand);
     await fleet.areWell(1000);
   });
-  print(
-    '1,000 mock instances, until all are healthy',
-    `${(deployMs / 1000).toFixed(1)} s`,
-  );
+  print('1,000 mock instances, until all are healthy', `${(deployMs / 1000).toFixed(1)} s`);
   const isEmpty = async (): Promise<boolean> => {
     const all = await seen(fleet);
     return all.length === 1000 && all.every(one => one.node !== id && one.state === 'healthy');

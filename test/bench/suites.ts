@@ -162,7 +162,9 @@ export const suites = {
     about:
       'One client writes a 256 B value to a key 100 times, one write at a time. Latency is measured from sending a write until the last watcher receives its event. Each watcher has its own HTTP connection, and one process on the same machine reads them all.',
     tables: [['eventRate', 'p50', 'p90', 'max', 'cpu', 'clientServerCpu', 'clientServerMemory']],
-    plots: [{ type: 'points', title: 'Time until all watchers receive a write, ms', figures: ['p50'] }],
+    plots: [
+      { type: 'points', title: 'Time until all watchers receive a write, ms', figures: ['p50'] },
+    ],
     rows: [1, 100, 1000].map(watchers => ({ name: `${people(watchers)} watching`, watchers })),
   },
   start: {

@@ -33,7 +33,8 @@ class Audience {
     const request = get(`${this.#url}/v1/watch?key=watched&from=${heard + 1}`, { agent: false });
     this.#owner.teardown(() => request.on('error', () => undefined).destroy());
     const [response] = (await once(request, 'response')) as [IncomingMessage];
-    if (response.statusCode !== 200) throw new Error(`watch failed with status ${response.statusCode}`);
+    if (response.statusCode !== 200)
+      throw new Error(`watch failed with status ${response.statusCode}`);
     const parser = createParser({
       onEvent: ({ event, id }) => {
         if (event !== 'put') return;

@@ -8,6 +8,9 @@ import { type Block, inHtml, inMarkdown } from './pages.ts';
 import { chartOf, ratiosOf, rowsOf } from './report-plots.ts';
 import { type Suite, suites } from './suites.ts';
 
+/** Display labels that differ from their keys in `results.json`. */
+const machineLabels: Readonly<Record<string, string>> = { 'Beside it': 'Baseline' };
+
 const hasty =
   'This run was scaled down as a smoke test. Its results do not indicate real performance.';
 
@@ -31,7 +34,11 @@ export async function writeReport(
     },
     ...(scale < 1 ? [{ type: 'text', text: hasty } as const] : []),
     { type: 'commands', title: 'How to reproduce', lines: [command] },
-    { type: 'table', names: 2, rows: [['', ''], ...machine.map(([what, text]) => [what, text])] },
+    {
+      type: 'table',
+      names: 2,
+      rows: [['', ''], ...machine.map(([what, text]) => [machineLabels[what] ?? what, text])],
+    },
   ];
   for (const [name, suite] of Object.entries(suites) as [string, Suite][]) {
     const own = results.filter(result => result.suite === name);

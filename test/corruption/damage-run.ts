@@ -112,7 +112,8 @@ class DamageRun {
     const fatal = await this.#watchHealing();
     if (fatal !== undefined) return this.#judgeRefusal(mutation, fatal);
     if (damage === undefined) return { outcome: 'not applicable', text: '' };
-    if (mutation.expected === 'refuses') throw new Error(`the server should have refused to run; its log:\n${told()}`);
+    if (mutation.expected === 'refuses')
+      throw new Error(`the server should have refused to run; its log:\n${told()}`);
     if (this.#trialCount % leadEvery === 0) await this.#letVictimLead();
     const isTold = told().includes(damage.file) || /entries \d+ to \d+ are missing/.test(told());
     // After a crash the newest file may end anywhere, so only the peers can detect a truncation.
@@ -169,7 +170,8 @@ class DamageRun {
 
   async #judgeRefusal({ expected }: Mutation, sentence: string): Promise<Outcome> {
     await this.#cluster.stopServer(victim);
-    if (expected === 'heals') throw new Error(`the server should have repaired itself, but refused to run: ${sentence}`);
+    if (expected === 'heals')
+      throw new Error(`the server should have repaired itself, but refused to run: ${sentence}`);
     const isClear = !sentence.includes('\n') && /put|replace|choose|replaced/.test(sentence);
     if (!isClear) throw new Error(`the error message does not say what to do: ${sentence}`);
     await until('the other servers to serve reads', () => this.#acknowledged.isReadAt(), healMs);
@@ -185,9 +187,11 @@ class DamageRun {
     rmSync(directory, { recursive: true, force: true });
     cpSync(this.#copies[0] ?? '', directory, { recursive: true });
     const sentence = await this.#cluster.startServer(victim);
-    if (sentence !== undefined) throw new Error(`the server refused to start with its restored directory: ${sentence}`);
+    if (sentence !== undefined)
+      throw new Error(`the server refused to start with its restored directory: ${sentence}`);
     const fatal = await this.#watchHealing();
-    if (fatal !== undefined) throw new Error(`the server stopped after its directory was restored: ${fatal}`);
+    if (fatal !== undefined)
+      throw new Error(`the server stopped after its directory was restored: ${fatal}`);
   }
 
   /** Follows the second remedy in the error message: an empty directory and `member replace`. */
@@ -212,7 +216,11 @@ class DamageRun {
       await this.#cluster.send('POST', '/v1/leader/transfer', { to: victim });
       return false;
     });
-    await until('all acknowledged writes to be readable', () => this.#acknowledged.isReadAt(), healMs);
+    await until(
+      'all acknowledged writes to be readable',
+      () => this.#acknowledged.isReadAt(),
+      healMs,
+    );
   }
 
   async #health(): Promise<{ health: string; reason: string; leader: string | null }> {

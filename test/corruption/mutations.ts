@@ -276,7 +276,12 @@ const directories: readonly Mutation[] = [
   replaced('the directory is rolled back by one boot', 'refuses', everything, s => s.older[0]),
   replaced('the directory is rolled back by two boots', 'refuses', everything, s => s.older[1]),
   replaced('data files are rolled back by one boot', 'heals', /\.(wal|jrn|snap)$/, s => s.older[0]),
-  replaced('data files are rolled back by two boots', 'heals', /\.(wal|jrn|snap)$/, s => s.older[1]),
+  replaced(
+    'data files are rolled back by two boots',
+    'heals',
+    /\.(wal|jrn|snap)$/,
+    s => s.older[1],
+  ),
   replaced('the log is rolled back by one boot', 'heals', /\.wal$/, s => s.older[0]),
   replaced('the archive is rolled back by two boots', 'heals', /\.jrn$/, s => s.older[1]),
   replaced('the snapshot is rolled back by two boots', 'heals', /\.snap$/, s => s.older[1]),

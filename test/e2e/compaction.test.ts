@@ -29,7 +29,9 @@ test.serial('a server that missed compacted entries catches up from a snapshot',
   const away = cluster.ids.find(id => !cluster.output(id).includes('election won')) ?? '';
   await cluster.kill(away);
   const present = cluster.ids.filter(id => id !== away);
-  await until('the other servers to compact their logs', () => present.every(id => isCut(cluster, id)));
+  await until('the other servers to compact their logs', () =>
+    present.every(id => isCut(cluster, id)),
+  );
   await more(writers, 40);
   cluster.startServer(away);
   await until('the snapshot to be installed', () =>
@@ -76,7 +78,11 @@ test.serial('entries appended after an installed snapshot survive a restart', as
     cluster.startServer(away);
     const log = new RegExp(`up to entry ${index} of`);
     await until('the server to pull the new entry', () => log.test(cluster.output(away)));
-    t.is(cluster.output(away).split('installed a snapshot at').length, 2, 'only one snapshot is installed');
+    t.is(
+      cluster.output(away).split('installed a snapshot at').length,
+      2,
+      'only one snapshot is installed',
+    );
   }
 });
 

@@ -58,7 +58,10 @@ test('raft.db is readable during writes, catches up with the log and survives ki
   const count = await writing;
   for (const id of cluster.ids) {
     const ready = `SELECT ready FROM queues WHERE name = 'mail'`;
-    await until(`all jobs in the database of ${id}`, () => String(ask(cluster, id, ready)) === String(count));
+    await until(
+      `all jobs in the database of ${id}`,
+      () => String(ask(cluster, id, ready)) === String(count),
+    );
     t.is(String(ask(cluster, id, jobsThere)), String(count));
   }
   t.regex(

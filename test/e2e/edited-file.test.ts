@@ -9,29 +9,36 @@ import { until } from '../fixtures/until.ts';
 /** Longer than the election timeout of the fast profile. */
 const silenceMs = 1000;
 
-test.serial('a rejected membership edit is shown with its reason and applied once it is safe', async t => {
-  const cluster = await TestCluster.start(t);
-  await cluster.reaches('GREEN');
-  await cluster.kill('n2');
-  await until('n2 to be seen as down', async () => {
-    const { members } = await cluster.view();
-    return (members.find(({ id }) => id === 'n2')?.age_ms ?? 0) > silenceMs;
-  });
-  // With n2 down, a cluster of n0 and n2 would have no majority.
-  await cluster.plan(['n0', 'n2']);
-  cluster.writeFiles('n0');
-  const shown = await until('the rejection', async () => {
-    const { changes } = await cluster.view();
-    return changes.find(text => text.includes('removal of n1: rejected'));
-  });
-  t.regex(
-    shown,
-    /the configuration file requests removal of n1: rejected, there would be no majority/,
-  );
-  cluster.startServer('n2');
-  await cluster.isSettled();
-  t.is(cluster.output('n0').match(/removal of n1: rejected/g)?.length, 1, 'the rejection is logged once');
-});
+test.serial(
+  'a rejected membership edit is shown with its reason and applied once it is safe',
+  async t => {
+    const cluster = await TestCluster.start(t);
+    await cluster.reaches('GREEN');
+    await cluster.kill('n2');
+    await until('n2 to be seen as down', async () => {
+      const { members } = await cluster.view();
+      return (members.find(({ id }) => id === 'n2')?.age_ms ?? 0) > silenceMs;
+    });
+    // With n2 down, a cluster of n0 and n2 would have no majority.
+    await cluster.plan(['n0', 'n2']);
+    cluster.writeFiles('n0');
+    const shown = await until('the rejection', async () => {
+      const { changes } = await cluster.view();
+      return changes.find(text => text.includes('removal of n1: rejected'));
+    });
+    t.regex(
+      shown,
+      /the configuration file requests removal of n1: rejected, there would be no majority/,
+    );
+    cluster.startServer('n2');
+    await cluster.isSettled();
+    t.is(
+      cluster.output('n0').match(/removal of n1: rejected/g)?.length,
+      1,
+      'the rejection is logged once',
+    );
+  },
+);
 
 test.serial(
   'an edit to an address the leader cannot listen on is rejected and can be reverted',
@@ -57,20 +64,23 @@ test.serial(
   },
 );
 
-test.serial('a running server warns about inconsistent edits and edits that need a restart', async t => {
-  const cluster = await TestCluster.start(t, { count: 1 });
-  const path = join(cluster.folder, 'n0.json');
-  const document = JSON.parse(readFileSync(path, 'utf8'));
-  writeFileSync(path, JSON.stringify({ ...document, timing: 'wan', num_nodes: 3 }));
-  await until('the num_nodes warning', () => cluster.output('n0').includes('num_nodes is 3'));
-  t.regex(cluster.output('n0'), /changed timing, which takes effect after a restart/);
-  writeFileSync(path, JSON.stringify({ ...document, clusterName: 'other' }));
-  await until('the clusterName warning', () =>
-    /changed clusterName,.* reject its data directory, which belongs to "gossip-raft"/.test(
-      cluster.output('n0'),
-    ),
-  );
-});
+test.serial(
+  'a running server warns about inconsistent edits and edits that need a restart',
+  async t => {
+    const cluster = await TestCluster.start(t, { count: 1 });
+    const path = join(cluster.folder, 'n0.json');
+    const document = JSON.parse(readFileSync(path, 'utf8'));
+    writeFileSync(path, JSON.stringify({ ...document, timing: 'wan', num_nodes: 3 }));
+    await until('the num_nodes warning', () => cluster.output('n0').includes('num_nodes is 3'));
+    t.regex(cluster.output('n0'), /changed timing, which takes effect after a restart/);
+    writeFileSync(path, JSON.stringify({ ...document, clusterName: 'other' }));
+    await until('the clusterName warning', () =>
+      /changed clusterName,.* reject its data directory, which belongs to "gossip-raft"/.test(
+        cluster.output('n0'),
+      ),
+    );
+  },
+);
 
 test.serial(
   'a server removed from the configuration file rejoins when it is added back',

@@ -8,20 +8,23 @@ const more = (writers: Writers, count: number): Promise<unknown> => {
   return until(`${count} more acknowledged entries`, () => writers.ackedCount >= enough);
 };
 
-test.serial('no write is lost or duplicated when the leader is killed five times under load', async t => {
-  const cluster = await TestCluster.start(t);
-  const writers = new Writers(cluster);
-  for (let time = 0; time < 5; time += 1) {
-    await more(writers, 40);
-    const leader = await cluster.leader();
-    await cluster.kill(leader);
-    await more(writers, 10);
-    cluster.startServer(leader);
-    await cluster.reaches('GREEN');
-  }
-  await writers.stop();
-  await writers.check(t);
-});
+test.serial(
+  'no write is lost or duplicated when the leader is killed five times under load',
+  async t => {
+    const cluster = await TestCluster.start(t);
+    const writers = new Writers(cluster);
+    for (let time = 0; time < 5; time += 1) {
+      await more(writers, 40);
+      const leader = await cluster.leader();
+      await cluster.kill(leader);
+      await more(writers, 10);
+      cluster.startServer(leader);
+      await cluster.reaches('GREEN');
+    }
+    await writers.stop();
+    await writers.check(t);
+  },
+);
 
 test.serial('acknowledged writes survive kill -9 of all servers', async t => {
   const cluster = await TestCluster.start(t);
@@ -107,7 +110,9 @@ test.serial('a server with a wiped data directory does not count towards an elec
   );
   await until('health to report the wiped server', async () => {
     const { health, reason } = await cluster.view();
-    return health === 'YELLOW' && reason === `${wiped} is not participating (unexpected data directory)`;
+    return (
+      health === 'YELLOW' && reason === `${wiped} is not participating (unexpected data directory)`
+    );
   });
   t.pass();
 });

@@ -50,33 +50,36 @@ test.serial(
   },
 );
 
-test.serial('a server with data from a previous cluster does not disrupt the new cluster', async t => {
-  t.timeout(120_000);
-  const cluster = await TestCluster.start(t);
-  await puts(cluster);
-  await cluster.kill('n0', 'n1', 'n2');
-  const [place, old, young] = ['n2', 'old', 'young'].map(name =>
-    join(cluster.folder, 'data', name),
-  );
-  cpSync(place ?? '', old ?? '', { recursive: true });
-  for (const id of cluster.ids) {
-    cluster.wipe(id);
-    cluster.startServer(id);
-  }
-  await isGreen(cluster);
-  await cluster.kill('n2');
-  cpSync(place ?? '', young ?? '', { recursive: true });
-  rmSync(place ?? '', { recursive: true });
-  cpSync(old ?? '', place ?? '', { recursive: true });
-  cluster.startServer('n2');
-  await until('n2 to log the cluster ID mismatch', () =>
-    /now belongs to the cluster [0-9a-f-]{36}/.test(cluster.output('n2')),
-  );
-  await puts(cluster);
-  await cluster.kill('n2');
-  rmSync(place ?? '', { recursive: true });
-  cpSync(young ?? '', place ?? '', { recursive: true });
-  cluster.startServer('n2');
-  await isGreen(cluster);
-  t.pass();
-});
+test.serial(
+  'a server with data from a previous cluster does not disrupt the new cluster',
+  async t => {
+    t.timeout(120_000);
+    const cluster = await TestCluster.start(t);
+    await puts(cluster);
+    await cluster.kill('n0', 'n1', 'n2');
+    const [place, old, young] = ['n2', 'old', 'young'].map(name =>
+      join(cluster.folder, 'data', name),
+    );
+    cpSync(place ?? '', old ?? '', { recursive: true });
+    for (const id of cluster.ids) {
+      cluster.wipe(id);
+      cluster.startServer(id);
+    }
+    await isGreen(cluster);
+    await cluster.kill('n2');
+    cpSync(place ?? '', young ?? '', { recursive: true });
+    rmSync(place ?? '', { recursive: true });
+    cpSync(old ?? '', place ?? '', { recursive: true });
+    cluster.startServer('n2');
+    await until('n2 to log the cluster ID mismatch', () =>
+      /now belongs to the cluster [0-9a-f-]{36}/.test(cluster.output('n2')),
+    );
+    await puts(cluster);
+    await cluster.kill('n2');
+    rmSync(place ?? '', { recursive: true });
+    cpSync(young ?? '', place ?? '', { recursive: true });
+    cluster.startServer('n2');
+    await isGreen(cluster);
+    t.pass();
+  },
+);

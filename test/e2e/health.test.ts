@@ -6,58 +6,64 @@ import { until } from '../fixtures/until.ts';
 
 type Readiness = Pick<ClusterBody, 'health' | 'reason' | 'survives'>;
 
-test.serial('health is YELLOW when a server is reachable by the gateway but not by its peers', async t => {
-  const cluster = await TestCluster.start(t, { hasProxies: true });
-  t.like(await cluster.reaches('GREEN'), { reason: 'all 3 servers are healthy', survives: 1 });
-  const leader = await cluster.leader();
-  const [cutOff = '', other = ''] = cluster.ids.filter(id => id !== leader);
-  cluster.cut(cutOff, leader);
-  cluster.cut(cutOff, other);
-  const view = await cluster.reaches('YELLOW');
-  t.regex(view.reason, new RegExp(`^${cutOff} is partitioned from the leader \\S+$`));
-  t.like(view, { survives: 0 });
-  const { body } = await cluster.get<Readiness>('/readyz');
-  t.like(body, { health: 'YELLOW', survives: 0 });
-  t.is((await cluster.put([{ still: 'serves' }])).status, 200);
-  cluster.mend(cutOff, leader);
-  cluster.mend(cutOff, other);
-  await cluster.reaches('GREEN');
-});
+test.serial(
+  'health is YELLOW when a server is reachable by the gateway but not by its peers',
+  async t => {
+    const cluster = await TestCluster.start(t, { hasProxies: true });
+    t.like(await cluster.reaches('GREEN'), { reason: 'all 3 servers are healthy', survives: 1 });
+    const leader = await cluster.leader();
+    const [cutOff = '', other = ''] = cluster.ids.filter(id => id !== leader);
+    cluster.cut(cutOff, leader);
+    cluster.cut(cutOff, other);
+    const view = await cluster.reaches('YELLOW');
+    t.regex(view.reason, new RegExp(`^${cutOff} is partitioned from the leader \\S+$`));
+    t.like(view, { survives: 0 });
+    const { body } = await cluster.get<Readiness>('/readyz');
+    t.like(body, { health: 'YELLOW', survives: 0 });
+    t.is((await cluster.put([{ still: 'serves' }])).status, 200);
+    cluster.mend(cutOff, leader);
+    cluster.mend(cutOff, other);
+    await cluster.reaches('GREEN');
+  },
+);
 
-test.serial('replace rejects a live member, and health is YELLOW until the replacement starts', async t => {
-  const cluster = await TestCluster.start(t);
-  await cluster.reaches('GREEN');
-  const leader = await cluster.leader();
-  const [lost = ''] = cluster.ids.filter(id => id !== leader);
-  const replace = async (body?: object) => {
-    const text = body === undefined ? undefined : JSON.stringify(body);
-    const answer = await cluster.send('POST', `/v1/members/${lost}/replace`, text);
-    return { status: answer.status, ...JSON.parse(answer.body) };
-  };
-  const refused = await replace();
-  t.like(refused, { status: 409, code: 'stillThere', outcome: 'rejected' });
-  t.regex(refused.hint, new RegExp(`Stop ${lost} first`));
-  t.like(await replace({ address: 'localhost:1' }), { status: 422, code: 'wrongShape' });
-  t.like(await replace({ with: lost, address: 'localhost:1' }), { status: 422 });
-  t.like(await replace({ with: 'n9' }), { status: 422 });
-  t.like(await replace({ forse: true }), { status: 422 });
-  t.is((await cluster.view()).health, 'GREEN', 'nothing has changed');
+test.serial(
+  'replace rejects a live member, and health is YELLOW until the replacement starts',
+  async t => {
+    const cluster = await TestCluster.start(t);
+    await cluster.reaches('GREEN');
+    const leader = await cluster.leader();
+    const [lost = ''] = cluster.ids.filter(id => id !== leader);
+    const replace = async (body?: object) => {
+      const text = body === undefined ? undefined : JSON.stringify(body);
+      const answer = await cluster.send('POST', `/v1/members/${lost}/replace`, text);
+      return { status: answer.status, ...JSON.parse(answer.body) };
+    };
+    const refused = await replace();
+    t.like(refused, { status: 409, code: 'stillThere', outcome: 'rejected' });
+    t.regex(refused.hint, new RegExp(`Stop ${lost} first`));
+    t.like(await replace({ address: 'localhost:1' }), { status: 422, code: 'wrongShape' });
+    t.like(await replace({ with: lost, address: 'localhost:1' }), { status: 422 });
+    t.like(await replace({ with: 'n9' }), { status: 422 });
+    t.like(await replace({ forse: true }), { status: 422 });
+    t.is((await cluster.view()).health, 'GREEN', 'nothing has changed');
 
-  await cluster.kill(lost);
-  await until(`${leader} to lose contact with the killed server`, async () => {
-    const { members } = await cluster.view();
-    return members.some(member => member.id === lost && !member.following && !member.reachable);
-  });
-  t.is((await replace()).status, 202);
-  const view = await until('health to report the missing replacement', async () => {
-    const now = await cluster.view();
-    return now.reason.includes(`${lost} has not started yet at`) ? now : undefined;
-  });
-  t.like(view, { health: 'YELLOW', survives: 0 });
-  cluster.wipe(lost);
-  cluster.startServer(lost);
-  await cluster.reaches('GREEN');
-});
+    await cluster.kill(lost);
+    await until(`${leader} to lose contact with the killed server`, async () => {
+      const { members } = await cluster.view();
+      return members.some(member => member.id === lost && !member.following && !member.reachable);
+    });
+    t.is((await replace()).status, 202);
+    const view = await until('health to report the missing replacement', async () => {
+      const now = await cluster.view();
+      return now.reason.includes(`${lost} has not started yet at`) ? now : undefined;
+    });
+    t.like(view, { health: 'YELLOW', survives: 0 });
+    cluster.wipe(lost);
+    cluster.startServer(lost);
+    await cluster.reaches('GREEN');
+  },
+);
 
 test.serial('remove, replace and leadership transfer return 404 for an unknown server', async t => {
   const cluster = await TestCluster.start(t);

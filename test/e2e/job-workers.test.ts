@@ -5,13 +5,16 @@ import { until } from '../fixtures/until.ts';
 
 /* `npm run soak:jobs` does the same with 25,000 jobs and 30 workers. */
 
-test.serial('no job is lost or completed twice when workers and servers crash or stall', async t => {
-  t.timeout(180_000);
-  const cluster = await TestCluster.start(t);
-  const report = await runJobTrial(t, cluster, { jobs: 1200, workers: 6, kills: 2 });
-  t.log(`${report.executions} executions, of which ${report.repeated} were repeats`);
-  t.deepEqual(report.problems, []);
-});
+test.serial(
+  'no job is lost or completed twice when workers and servers crash or stall',
+  async t => {
+    t.timeout(180_000);
+    const cluster = await TestCluster.start(t);
+    const report = await runJobTrial(t, cluster, { jobs: 1200, workers: 6, kills: 2 });
+    t.log(`${report.executions} executions, of which ${report.repeated} were repeats`);
+    t.deepEqual(report.problems, []);
+  },
+);
 
 test.serial('jobs in every state survive kill -9 of all servers', async t => {
   const cluster = await TestCluster.start(t);
@@ -45,7 +48,10 @@ test.serial('jobs in every state survive kill -9 of all servers', async t => {
     return jobs.map(({ id, state }: Record<string, string>) => `${id} ${state}`);
   };
   const all = (await states()).map(text => text.split(' ')[0] ?? '').map(id => `${id} ${id}`);
-  await until('every job to reach its expected state', async () => String(await states()) === String(all));
+  await until(
+    'every job to reach its expected state',
+    async () => String(await states()) === String(all),
+  );
   await cluster.kill(...cluster.ids);
   for (const id of cluster.ids) cluster.startServer(id);
   await cluster.reaches('GREEN');

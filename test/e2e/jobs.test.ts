@@ -72,25 +72,30 @@ test.before(async () => {
   cluster = await TestCluster.start(owner);
   door = new Door(cluster);
   // A new cluster accepts jobs only after it has raised its feature level.
-  await until('the first job to be accepted', () => door.add({ queue: 'first', payload: 1 }).catch(() => undefined));
+  await until('the first job to be accepted', () =>
+    door.add({ queue: 'first', payload: 1 }).catch(() => undefined),
+  );
 });
 test.after.always(async () => {
   await owner.end();
 });
 
-test.serial('a new job wakes a waiting worker, and its result reaches a waiting client', async t => {
-  const claimed = door.claim('wakes');
-  await door.waiting(1);
-  const { body: figures } = await cluster.send('GET', '/metrics');
-  t.regex(figures, /^gossip_raft_job_waiters 1$/m);
-  t.regex(figures, /^gossip_raft_server_machine\{.*machine="jobs",figure="ready"\} \d/m);
-  const id = await door.add({ queue: 'wakes', payload: { n: 1 } });
-  const rest = door.job(id, '?wait=30');
-  const job = (await claimed) as Job;
-  t.like(job, { id, attempt: 1, payload: { n: 1 } });
-  t.is((await door.say(job, 'complete', { result: [1] })).status, 200);
-  t.like(await rest, { state: 'done', result: [1] });
-});
+test.serial(
+  'a new job wakes a waiting worker, and its result reaches a waiting client',
+  async t => {
+    const claimed = door.claim('wakes');
+    await door.waiting(1);
+    const { body: figures } = await cluster.send('GET', '/metrics');
+    t.regex(figures, /^gossip_raft_job_waiters 1$/m);
+    t.regex(figures, /^gossip_raft_server_machine\{.*machine="jobs",figure="ready"\} \d/m);
+    const id = await door.add({ queue: 'wakes', payload: { n: 1 } });
+    const rest = door.job(id, '?wait=30');
+    const job = (await claimed) as Job;
+    t.like(job, { id, attempt: 1, payload: { n: 1 } });
+    t.is((await door.say(job, 'complete', { result: [1] })).status, 200);
+    t.like(await rest, { state: 'done', result: [1] });
+  },
+);
 
 test.serial('a heartbeat informs the worker that its job was cancelled', async t => {
   const id = await door.add({ queue: 'cancelled', payload: 1 });

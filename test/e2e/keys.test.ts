@@ -26,71 +26,77 @@ const metric = async (cluster: TestCluster, name: string): Promise<number> => {
   return lines.reduce((sum, line) => sum + Number(line.split(' ').at(-1)), 0);
 };
 
-test.serial('all servers write the same logs.txt, and lease reads need no quorum round', async t => {
-  const cluster = await TestCluster.start(t, { count: 5, hasTextRecords: true });
-  for (const number of [1, 2, 3]) {
-    const path = `/v1/kv/name${number}`;
-    t.is((await cluster.send('PUT', path, `value ${number}`, asText)).status, 201);
-  }
-  for (const number of [1, 2, 3]) {
-    const { status, body, headers } = await cluster.send('GET', `/v1/kv/name${number}`);
+test.serial(
+  'all servers write the same logs.txt, and lease reads need no quorum round',
+  async t => {
+    const cluster = await TestCluster.start(t, { count: 5, hasTextRecords: true });
+    for (const number of [1, 2, 3]) {
+      const path = `/v1/kv/name${number}`;
+      t.is((await cluster.send('PUT', path, `value ${number}`, asText)).status, 201);
+    }
+    for (const number of [1, 2, 3]) {
+      const { status, body, headers } = await cluster.send('GET', `/v1/kv/name${number}`);
+      t.is(status, 200);
+      t.is(body, `value ${number}`);
+      t.is(headers.get('x-raft-consistency'), 'lease');
+      t.true(Number(headers.get('x-raft-lease-remaining-ms')) > 0);
+    }
+    t.is(await metric(cluster, 'gossip_raft_server_reads_total{server="'), 3);
+    t.is(await metric(cluster, 'gossip_raft_server_read_rounds_total'), 0);
+    const log = await sameLogs(cluster);
+    // On a busy machine there may be several elections before the first write.
+    t.regex(
+      log,
+      /^NO-OP \d\n((NO-OP|SESSION|TICK|(?:& )?KEEP [\d ]+|(?:LEVEL|QUOTA) \d+) \d\n)+SET name1 "value 1" (\d)\nSET name2 "value 2" \3\n/,
+    );
+
+    const leader = await cluster.leader();
+    const followers = cluster.ids.filter(id => id !== leader);
+    const [first = '', second = ''] = followers;
+    await cluster.kill(first, second);
+    t.is((await cluster.send('PUT', '/v1/kv/name4', 'x', asText)).status, 201);
+    cluster.startServer(first);
+    cluster.startServer(second);
+    await cluster.reaches('GREEN');
+    t.regex(await sameLogs(cluster), /SET name4 x/);
+
+    await cluster.kill(leader);
+    await until('a new leader', async () => {
+      const found = await cluster.leader();
+      return found !== leader;
+    });
+    t.is((await cluster.send('PUT', '/v1/kv/name5', 'y', asText)).status, 201);
+    cluster.startServer(leader);
+    await cluster.reaches('GREEN');
+    t.regex(await sameLogs(cluster), /SET name5 y/);
+    t.not(await cluster.leader(), leader, 'the old leader rejoins as a follower');
+  },
+);
+
+test.serial(
+  'a leader without a majority serves reads until its lease expires, then steps down',
+  async t => {
+    const cluster = await TestCluster.start(t, { count: 5, timing: 'wan' });
+    t.is((await cluster.send('PUT', '/v1/kv/a', 'b')).status, 201);
+    const leader = await cluster.leader();
+    const followers = cluster.ids.filter(id => id !== leader);
+    await cluster.kill(...followers.slice(0, 3));
+    const { status, body, headers } = await cluster.send('GET', '/v1/kv/a');
     t.is(status, 200);
-    t.is(body, `value ${number}`);
+    t.is(body, 'b');
     t.is(headers.get('x-raft-consistency'), 'lease');
-    t.true(Number(headers.get('x-raft-lease-remaining-ms')) > 0);
-  }
-  t.is(await metric(cluster, 'gossip_raft_server_reads_total{server="'), 3);
-  t.is(await metric(cluster, 'gossip_raft_server_read_rounds_total'), 0);
-  const log = await sameLogs(cluster);
-  // On a busy machine there may be several elections before the first write.
-  t.regex(
-    log,
-    /^NO-OP \d\n((NO-OP|SESSION|TICK|(?:& )?KEEP [\d ]+|(?:LEVEL|QUOTA) \d+) \d\n)+SET name1 "value 1" (\d)\nSET name2 "value 2" \3\n/,
-  );
-
-  const leader = await cluster.leader();
-  const followers = cluster.ids.filter(id => id !== leader);
-  const [first = '', second = ''] = followers;
-  await cluster.kill(first, second);
-  t.is((await cluster.send('PUT', '/v1/kv/name4', 'x', asText)).status, 201);
-  cluster.startServer(first);
-  cluster.startServer(second);
-  await cluster.reaches('GREEN');
-  t.regex(await sameLogs(cluster), /SET name4 x/);
-
-  await cluster.kill(leader);
-  await until('a new leader', async () => {
-    const found = await cluster.leader();
-    return found !== leader;
-  });
-  t.is((await cluster.send('PUT', '/v1/kv/name5', 'y', asText)).status, 201);
-  cluster.startServer(leader);
-  await cluster.reaches('GREEN');
-  t.regex(await sameLogs(cluster), /SET name5 y/);
-  t.not(await cluster.leader(), leader, 'the old leader rejoins as a follower');
-});
-
-test.serial('a leader without a majority serves reads until its lease expires, then steps down', async t => {
-  const cluster = await TestCluster.start(t, { count: 5, timing: 'wan' });
-  t.is((await cluster.send('PUT', '/v1/kv/a', 'b')).status, 201);
-  const leader = await cluster.leader();
-  const followers = cluster.ids.filter(id => id !== leader);
-  await cluster.kill(...followers.slice(0, 3));
-  const { status, body, headers } = await cluster.send('GET', '/v1/kv/a');
-  t.is(status, 200);
-  t.is(body, 'b');
-  t.is(headers.get('x-raft-consistency'), 'lease');
-  await until('the leader steps down', () =>
-    cluster.output(leader).includes('lost contact with the majority'),
-  );
-  const before = await cluster.view();
-  const short = { 'x-deadline-ms': '1000' };
-  t.is((await cluster.send('GET', '/v1/kv/a', undefined, short)).status, 503);
-  t.true([503, 504].includes((await cluster.send('PUT', '/v1/kv/a', 'c', short)).status));
-  const after = await cluster.view();
-  t.is(after.leader, null);
-  t.is(after.term, before.term, 'pre-vote keeps a minority from increasing the term');
-});
+    await until('the leader steps down', () =>
+      cluster.output(leader).includes('lost contact with the majority'),
+    );
+    const before = await cluster.view();
+    const short = { 'x-deadline-ms': '1000' };
+    t.is((await cluster.send('GET', '/v1/kv/a', undefined, short)).status, 503);
+    t.true([503, 504].includes((await cluster.send('PUT', '/v1/kv/a', 'c', short)).status));
+    const after = await cluster.view();
+    t.is(after.leader, null);
+    t.is(after.term, before.term, 'pre-vote keeps a minority from increasing the term');
+  },
+);
 
 test.serial('5,000 concurrent increments apply exactly once across two leader kills', async t => {
   const cluster = await TestCluster.start(t);

@@ -92,6 +92,9 @@ test.serial(
 
     await interrupt(dev);
     await until('the gateway to stop', () => output.includes('client  stopped'));
-    t.false(existsSync(join(folder, 'node_modules/gossip-raft/data')), 'no data is written to node_modules');
+    t.false(
+      existsSync(join(folder, 'node_modules/gossip-raft/data')),
+      'no data is written to node_modules',
+    );
   },
 );

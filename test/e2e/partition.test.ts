@@ -3,38 +3,41 @@ import { TestCluster } from '../fixtures/test-cluster.ts';
 import { until } from '../fixtures/until.ts';
 import { Writers } from '../fixtures/writers.ts';
 
-test.serial('a partition between the leader and one follower causes no election and writes continue', async t => {
-  const cluster = await TestCluster.start(t, { timing: 'default', hasProxies: true });
-  const leader = await cluster.leader();
-  const [cutOff = '', between = ''] = cluster.ids.filter(id => id !== leader);
-  const { term } = await cluster.reaches('GREEN');
-  cluster.cut(leader, cutOff);
-  await until(`${cutOff} pulls from ${between}`, async () => {
-    const member = (await cluster.view()).members.find(({ id }) => id === cutOff);
-    return member?.sync_source === between;
-  });
-  const writers = new Writers(cluster, 2);
-  const endAt = Date.now() + 30_000;
-  await until(
-    'thirty seconds of writes',
-    async () => {
-      const view = await cluster.view();
-      t.is(view.term, term, 'term unchanged');
-      t.is(view.leader, leader);
-      return Date.now() > endAt;
-    },
-    60_000,
-  );
-  t.true(writers.ackedCount > 100);
-  cluster.mend(leader, cutOff);
-  await until(`${cutOff} pulls from the leader again`, async () => {
-    const member = (await cluster.view()).members.find(({ id }) => id === cutOff);
-    return member?.sync_source === leader;
-  });
-  await writers.stop();
-  t.is((await cluster.view()).term, term);
-  await writers.check(t);
-});
+test.serial(
+  'a partition between the leader and one follower causes no election and writes continue',
+  async t => {
+    const cluster = await TestCluster.start(t, { timing: 'default', hasProxies: true });
+    const leader = await cluster.leader();
+    const [cutOff = '', between = ''] = cluster.ids.filter(id => id !== leader);
+    const { term } = await cluster.reaches('GREEN');
+    cluster.cut(leader, cutOff);
+    await until(`${cutOff} pulls from ${between}`, async () => {
+      const member = (await cluster.view()).members.find(({ id }) => id === cutOff);
+      return member?.sync_source === between;
+    });
+    const writers = new Writers(cluster, 2);
+    const endAt = Date.now() + 30_000;
+    await until(
+      'thirty seconds of writes',
+      async () => {
+        const view = await cluster.view();
+        t.is(view.term, term, 'term unchanged');
+        t.is(view.leader, leader);
+        return Date.now() > endAt;
+      },
+      60_000,
+    );
+    t.true(writers.ackedCount > 100);
+    cluster.mend(leader, cutOff);
+    await until(`${cutOff} pulls from the leader again`, async () => {
+      const member = (await cluster.view()).members.find(({ id }) => id === cutOff);
+      return member?.sync_source === leader;
+    });
+    await writers.stop();
+    t.is((await cluster.view()).term, term);
+    await writers.check(t);
+  },
+);
 
 test.serial(
   'five servers that reach only their neighbours keep a stable leader and commit writes',

@@ -17,80 +17,86 @@ const cli = (...words: readonly string[]): Promise<Outcome> =>
     ({ code, stderr }: { code: number; stderr: string }) => ({ code, output: stderr }),
   );
 
-test.serial('the documented recovery steps restore all data after two of three disks are lost', async t => {
-  // Force log compaction, so that some entries are in the archive.
-  const limits = { snapshotIntervalBytes: 20_000, tailMaxBytes: 5000 };
-  const cluster = await TestCluster.start(t, { limits });
-  await cluster.send('PUT', '/v1/kv/greeting', 'hello');
-  const writers = new Writers(cluster);
-  await until('enough entries', () => writers.ackedCount > 200);
-  await writers.stop();
-  const entries = await cluster.entries();
-  await until('n2 to catch up', async () => {
-    const found = await cluster.entries('n2').catch(() => []);
-    return found.length === entries.length;
-  });
-  const config = join(cluster.folder, 'n2.json');
-  const directory = join(cluster.folder, 'data', 'n2');
-  const inUse = await cli('recover', directory, '--config', config, '--yes');
-  t.regex(inUse.output, /is in use by process \d+; stop that process/);
-  const before = await cluster.view();
-  await cluster.kill('n0', 'n1', 'n2');
-  cluster.wipe('n0');
-  cluster.wipe('n1');
+test.serial(
+  'the documented recovery steps restore all data after two of three disks are lost',
+  async t => {
+    // Force log compaction, so that some entries are in the archive.
+    const limits = { snapshotIntervalBytes: 20_000, tailMaxBytes: 5000 };
+    const cluster = await TestCluster.start(t, { limits });
+    await cluster.send('PUT', '/v1/kv/greeting', 'hello');
+    const writers = new Writers(cluster);
+    await until('enough entries', () => writers.ackedCount > 200);
+    await writers.stop();
+    const entries = await cluster.entries();
+    await until('n2 to catch up', async () => {
+      const found = await cluster.entries('n2').catch(() => []);
+      return found.length === entries.length;
+    });
+    const config = join(cluster.folder, 'n2.json');
+    const directory = join(cluster.folder, 'data', 'n2');
+    const inUse = await cli('recover', directory, '--config', config, '--yes');
+    t.regex(inUse.output, /is in use by process \d+; stop that process/);
+    const before = await cluster.view();
+    await cluster.kill('n0', 'n1', 'n2');
+    cluster.wipe('n0');
+    cluster.wipe('n1');
 
-  const dry = await cli('recover', directory, '--config', config, '--dry-run');
-  t.is(dry.code, 0, dry.output);
-  t.regex(dry.output, /server n2 of the cluster "gossip-raft" \(.+\), term \d+\n/);
-  t.regex(dry.output, new RegExp(`journal entries +${entries.length}, up to ${entries.length}\n`));
-  t.regex(dry.output, /other members +n0, n1\n/);
-  t.regex(dry.output, /only those servers can show whether there are any\n/);
-  t.regex(dry.output, /will be treated as committed/);
-  const unasked = await cli('recover', directory, '--config', config);
-  t.is(unasked.code, 1);
-  t.regex(unasked.output, /stdin is not a terminal\. Nothing was changed\. Pass --yes/);
+    const dry = await cli('recover', directory, '--config', config, '--dry-run');
+    t.is(dry.code, 0, dry.output);
+    t.regex(dry.output, /server n2 of the cluster "gossip-raft" \(.+\), term \d+\n/);
+    t.regex(
+      dry.output,
+      new RegExp(`journal entries +${entries.length}, up to ${entries.length}\n`),
+    );
+    t.regex(dry.output, /other members +n0, n1\n/);
+    t.regex(dry.output, /only those servers can show whether there are any\n/);
+    t.regex(dry.output, /will be treated as committed/);
+    const unasked = await cli('recover', directory, '--config', config);
+    t.is(unasked.code, 1);
+    t.regex(unasked.output, /stdin is not a terminal\. Nothing was changed\. Pass --yes/);
 
-  const exported = join(cluster.folder, 'n2.lines');
-  const out = await cli('export', directory, exported);
-  t.is(out.code, 0, out.output);
-  const lines = readFileSync(exported, 'utf8').trim().split('\n');
-  const objects = lines.map(line => JSON.parse(line)).filter(({ type }) => type === 'object');
-  t.deepEqual(
-    objects.map(({ seq, data }) => ({ seq, data })),
-    entries.map(({ seq, data }) => ({ seq, data })),
-  );
+    const exported = join(cluster.folder, 'n2.lines');
+    const out = await cli('export', directory, exported);
+    t.is(out.code, 0, out.output);
+    const lines = readFileSync(exported, 'utf8').trim().split('\n');
+    const objects = lines.map(line => JSON.parse(line)).filter(({ type }) => type === 'object');
+    t.deepEqual(
+      objects.map(({ seq, data }) => ({ seq, data })),
+      entries.map(({ seq, data }) => ({ seq, data })),
+    );
 
-  const recovered = await cli('recover', directory, '--config', config, '--yes');
-  t.is(recovered.code, 0, recovered.output);
-  t.regex(recovered.output, /is now the only server of a new cluster \(.+\)/);
-  // Restart the gateway, which is bound to the old cluster ID.
-  await cluster.kill('client');
-  cluster.startServer('n2');
-  cluster.startClient();
-  await until('n2 leads', async () => {
-    const view = await cluster.view().catch(() => undefined);
-    return view?.leader === 'n2';
-  }).catch(error => {
-    t.log(cluster.output('n2'));
-    throw error;
-  });
-  const greeting = await cluster.send('GET', '/v1/kv/greeting');
-  t.is(greeting.body, 'hello');
+    const recovered = await cli('recover', directory, '--config', config, '--yes');
+    t.is(recovered.code, 0, recovered.output);
+    t.regex(recovered.output, /is now the only server of a new cluster \(.+\)/);
+    // Restart the gateway, which is bound to the old cluster ID.
+    await cluster.kill('client');
+    cluster.startServer('n2');
+    cluster.startClient();
+    await until('n2 leads', async () => {
+      const view = await cluster.view().catch(() => undefined);
+      return view?.leader === 'n2';
+    }).catch(error => {
+      t.log(cluster.output('n2'));
+      throw error;
+    });
+    const greeting = await cluster.send('GET', '/v1/kv/greeting');
+    t.is(greeting.body, 'hello');
 
-  const addresses = ['n0', 'n1'].map(id => cluster.addressOf(id));
-  for (const { id, host, port } of addresses) {
-    cluster.startServer(id);
-    const added = await cli('member', 'add', id, `${host}:${port}`, '--config', config);
-    t.is(added.code, 0, added.output);
-  }
-  await cluster.isSettled();
-  const view = await cluster.reaches('GREEN');
-  t.not(view.cluster_id, before.cluster_id);
-  t.is(view.members.filter(({ voter }) => voter).length, 3);
-  const next = await cluster.put([{ after: 'the recovery' }]);
-  t.is(next.body['first'], entries.length + 1);
-  await writers.check(t);
-});
+    const addresses = ['n0', 'n1'].map(id => cluster.addressOf(id));
+    for (const { id, host, port } of addresses) {
+      cluster.startServer(id);
+      const added = await cli('member', 'add', id, `${host}:${port}`, '--config', config);
+      t.is(added.code, 0, added.output);
+    }
+    await cluster.isSettled();
+    const view = await cluster.reaches('GREEN');
+    t.not(view.cluster_id, before.cluster_id);
+    t.is(view.members.filter(({ voter }) => voter).length, 3);
+    const next = await cluster.put([{ after: 'the recovery' }]);
+    t.is(next.body['first'], entries.length + 1);
+    await writers.check(t);
+  },
+);
 
 test.serial(
   'export saves the readable data of a corrupt directory without modifying it',

@@ -68,7 +68,11 @@ test.serial('the instances of a suspended server stop before they are reschedule
   cluster.signal(node, 'SIGSTOP');
   // The agent keeps running but loses contact with its server, so it fences its instances.
   const isElsewhere = async () => !nodesOf(await fleet.instances()).includes(node);
-  await until('the instances to be rescheduled', () => isElsewhere().catch(() => false), patienceMs);
+  await until(
+    'the instances to be rescheduled',
+    () => isElsewhere().catch(() => false),
+    patienceMs,
+  );
   t.false(fleet.processes().some(({ epoch }) => epoch === old));
   cluster.signal(node, 'SIGCONT');
   const after = await fleet.areWell(3);
@@ -97,32 +101,35 @@ test.serial('a suspended agent is replaced, and a dead instance is then restarte
   t.is(fleet.processes().length, 1);
 });
 
-test.serial('exactly one instance remains when the leader is killed at any step of a move', async t => {
-  const fleet = await Fleet.start(t);
-  const { cluster } = fleet;
-  await fleet.silence(40_000, 60_500);
-  await fleet.deploy('shop', unitOf('web'));
-  for (const step of ['starting', 'healthy', 'draining'] as const) {
-    const [{ id: instance = '' } = {}] = await fleet.areWell(1);
-    const leader = await cluster.leader();
-    await fleet.say({
-      op: 'services.move',
-      deployment: undefined,
-      instance,
-      to: undefined,
-      by: 'me',
-    });
-    const isThere = async () => (await fleet.instances()).some(({ state }) => state === step);
-    // The step may finish before polling sees it.
-    await until(step, isThere, 3000).catch(() => undefined);
-    await cluster.kill(leader);
-    cluster.startServer(leader);
-    // The old instance may be the one that remains, if the move's target was the killed leader.
-    const isOne = async (): Promise<boolean> => {
-      const [one] = await fleet.areWell(1);
-      const running = fleet.processes();
-      return running.length === 1 && running[0]?.epoch === one?.epoch;
-    };
-    t.true(await until('exactly one running instance', isOne, patienceMs), step);
-  }
-});
+test.serial(
+  'exactly one instance remains when the leader is killed at any step of a move',
+  async t => {
+    const fleet = await Fleet.start(t);
+    const { cluster } = fleet;
+    await fleet.silence(40_000, 60_500);
+    await fleet.deploy('shop', unitOf('web'));
+    for (const step of ['starting', 'healthy', 'draining'] as const) {
+      const [{ id: instance = '' } = {}] = await fleet.areWell(1);
+      const leader = await cluster.leader();
+      await fleet.say({
+        op: 'services.move',
+        deployment: undefined,
+        instance,
+        to: undefined,
+        by: 'me',
+      });
+      const isThere = async () => (await fleet.instances()).some(({ state }) => state === step);
+      // The step may finish before polling sees it.
+      await until(step, isThere, 3000).catch(() => undefined);
+      await cluster.kill(leader);
+      cluster.startServer(leader);
+      // The old instance may be the one that remains, if the move's target was the killed leader.
+      const isOne = async (): Promise<boolean> => {
+        const [one] = await fleet.areWell(1);
+        const running = fleet.processes();
+        return running.length === 1 && running[0]?.epoch === one?.epoch;
+      };
+      t.true(await until('exactly one running instance', isOne, patienceMs), step);
+    }
+  },
+);

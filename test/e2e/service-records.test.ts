@@ -60,7 +60,11 @@ test('servers record a placement in identical decision files, their logs and tim
     const phases = new Set(all.map(row => row.split(',')[2]));
     return phases.size === 8 && all;
   });
-  t.is(new Set(rows.map(row => row.split(',')[0])).size, 1, 'all phases have the same request number');
+  t.is(
+    new Set(rows.map(row => row.split(',')[0])).size,
+    1,
+    'all phases have the same request number',
+  );
   const resources = readFileSync(join(data, 'resources', `${node}.csv`), 'utf8');
   t.regex(resources, /^Times,Cpu,Mem\n\d{4}-\S+,[\d.]+,[\d.]+\n/);
 

@@ -6,34 +6,37 @@ import { until } from '../fixtures/until.ts';
 
 const patienceMs = 60_000;
 
-test.serial('instances are spread across servers and rescheduled without duplicates when one dies', async t => {
-  const fleet = await Fleet.start(t);
-  const { cluster } = fleet;
-  t.like(await fleet.deploy('shop', unitOf('web', { replicas: 3 })), { type: 'done' });
-  const before = await fleet.areWell(3);
-  t.is(new Set(before.map(one => one.node)).size, 3, 'one instance per server');
-  for (const { addresses, epoch } of before) {
-    const [{ address = '' } = {}] = addresses;
-    t.is(await (await fetch(`http://${address}`)).text(), String(epoch));
-  }
-  const leader = await cluster.leader();
-  await cluster.kill(leader);
-  const after = await until(
-    'the instances to be rescheduled',
-    async () => {
-      const all = await fleet.areWell(3);
-      return all.every(one => one.node !== leader) && all;
-    },
-    patienceMs,
-  );
-  const running = fleet.processes().map(({ epoch }) => epoch);
-  t.deepEqual(
-    running.sort((a, b) => a - b),
-    after.map(({ epoch }) => epoch).sort((a, b) => a - b),
-  );
-  await fleet.say({ op: 'services.remove', name: 'shop', by: 'somebody' });
-  await until('all processes to exit', () => fleet.processes().length === 0);
-});
+test.serial(
+  'instances are spread across servers and rescheduled without duplicates when one dies',
+  async t => {
+    const fleet = await Fleet.start(t);
+    const { cluster } = fleet;
+    t.like(await fleet.deploy('shop', unitOf('web', { replicas: 3 })), { type: 'done' });
+    const before = await fleet.areWell(3);
+    t.is(new Set(before.map(one => one.node)).size, 3, 'one instance per server');
+    for (const { addresses, epoch } of before) {
+      const [{ address = '' } = {}] = addresses;
+      t.is(await (await fetch(`http://${address}`)).text(), String(epoch));
+    }
+    const leader = await cluster.leader();
+    await cluster.kill(leader);
+    const after = await until(
+      'the instances to be rescheduled',
+      async () => {
+        const all = await fleet.areWell(3);
+        return all.every(one => one.node !== leader) && all;
+      },
+      patienceMs,
+    );
+    const running = fleet.processes().map(({ epoch }) => epoch);
+    t.deepEqual(
+      running.sort((a, b) => a - b),
+      after.map(({ epoch }) => epoch).sort((a, b) => a - b),
+    );
+    await fleet.say({ op: 'services.remove', name: 'shop', by: 'somebody' });
+    await until('all processes to exit', () => fleet.processes().length === 0);
+  },
+);
 
 test.serial('removing a member moves its services first', async t => {
   const fleet = await Fleet.start(t);
@@ -41,7 +44,11 @@ test.serial('removing a member moves its services first', async t => {
   const [{ node = '' } = {}] = await fleet.areWell(1);
   // The request waits for the drain, and may time out on a busy machine.
   const remove = () => fleet.cluster.send('DELETE', `/v1/members/${node}`);
-  await until('the removal to be accepted', async () => (await remove()).status === 202, patienceMs);
+  await until(
+    'the removal to be accepted',
+    async () => (await remove()).status === 202,
+    patienceMs,
+  );
   const all = await fleet.instances();
   t.true(all.some(one => one.state === 'healthy' && one.node !== node));
 });

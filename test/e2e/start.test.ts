@@ -6,36 +6,39 @@ import test from 'ava';
 import { TestCluster } from '../fixtures/test-cluster.ts';
 import { until } from '../fixtures/until.ts';
 
-test.serial('journal entries get the same consecutive sequence numbers on every server', async t => {
-  const cluster = await TestCluster.start(t);
-  const one = await cluster.put([{ hello: 'world' }]);
-  t.is(one.status, 200);
-  t.like(one.body, {
-    msg: 'Data entries have been acknowledged by the server: [ack].',
-    event: 'ack',
-    count: 1,
-    first: 1,
-    last: 1,
-    leader: await cluster.leader(),
-  });
-  const three = await cluster.put([{ a: 1 }, { b: 2 }, { c: 3 }]);
-  t.like(three.body, { count: 3, first: 2, last: 4 });
-  const key = await cluster.put({ k: 'v' }, {}, '/put_key');
-  t.like(key.body, { count: 1, first: 5, last: 5 });
-  for (const entries of await cluster.entriesOfAll()) {
-    t.deepEqual(
-      entries.map(({ seq, data }) => [seq, data]),
-      [
-        [1, { hello: 'world' }],
-        [2, { a: 1 }],
-        [3, { b: 2 }],
-        [4, { c: 3 }],
-        [5, { k: 'v' }],
-      ],
-    );
-  }
-  t.is((await cluster.reaches('GREEN')).health, 'GREEN');
-});
+test.serial(
+  'journal entries get the same consecutive sequence numbers on every server',
+  async t => {
+    const cluster = await TestCluster.start(t);
+    const one = await cluster.put([{ hello: 'world' }]);
+    t.is(one.status, 200);
+    t.like(one.body, {
+      msg: 'Data entries have been acknowledged by the server: [ack].',
+      event: 'ack',
+      count: 1,
+      first: 1,
+      last: 1,
+      leader: await cluster.leader(),
+    });
+    const three = await cluster.put([{ a: 1 }, { b: 2 }, { c: 3 }]);
+    t.like(three.body, { count: 3, first: 2, last: 4 });
+    const key = await cluster.put({ k: 'v' }, {}, '/put_key');
+    t.like(key.body, { count: 1, first: 5, last: 5 });
+    for (const entries of await cluster.entriesOfAll()) {
+      t.deepEqual(
+        entries.map(({ seq, data }) => [seq, data]),
+        [
+          [1, { hello: 'world' }],
+          [2, { a: 1 }],
+          [3, { b: 2 }],
+          [4, { c: 3 }],
+          [5, { k: 'v' }],
+        ],
+      );
+    }
+    t.is((await cluster.reaches('GREEN')).health, 'GREEN');
+  },
+);
 
 test.serial('a batch of 1,000 entries is committed in order', async t => {
   const cluster = await TestCluster.start(t);

@@ -101,7 +101,9 @@ test.serial(
     const refused = await t.throwsAsync(run(process.execPath, restore));
     t.regex(
       String(refused?.message),
-      new RegExp(`written at feature level ${nextLevel} .* up to level ${knownLevel}: use a version`),
+      new RegExp(
+        `written at feature level ${nextLevel} .* up to level ${knownLevel}: use a version`,
+      ),
     );
     t.false(existsSync(join(cluster.folder, 'restored')));
   },

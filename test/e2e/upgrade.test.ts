@@ -10,38 +10,41 @@ import { until } from '../fixtures/until.ts';
 const run = promisify(execFile);
 const upgrading = /the cluster is being upgraded: waiting for n2/;
 
-test.serial('data directories from 0.1 are upgraded once all servers run the new version', async t => {
-  const cluster = await TestCluster.create(t);
-  const facts = takeOldDirectories(cluster);
-  cluster.startServer('n0');
-  cluster.startServer('n1');
-  cluster.startClient();
-  await cluster.leader();
-  await refusesAll(t, cluster);
-  cluster.startServer('n2');
-  await until('a write', async () => (await cluster.send('PUT', '/v1/kv/new', '1')).status < 300);
-  for (const id of cluster.ids) {
-    await until(`${id} is upgraded`, () => /the data is upgraded/.test(cluster.output(id)));
-    t.regex(cluster.output(id), /the data directory was written by an older version/);
-  }
-  // The gateway takes up to a second to reconnect to a server that was down.
-  await cluster.reaches('GREEN');
-  await holdsAll(t, cluster, facts);
-  const beforeUpgrade = await cluster.get('/v1/kv/greeting?revision=1');
-  t.like(beforeUpgrade, { status: 410, body: { code: 'forgotten' } });
-  const metrics = await cluster.send('GET', '/metrics');
-  t.regex(metrics.body, /^gossip_raft_server_messages_total\{[^}]*kind="/m);
-  await takesLockAndPosts(t, cluster, facts);
-  for (const id of cluster.ids) await until(`${id} has a snapshot`, () => hasNew(cluster, id));
+test.serial(
+  'data directories from 0.1 are upgraded once all servers run the new version',
+  async t => {
+    const cluster = await TestCluster.create(t);
+    const facts = takeOldDirectories(cluster);
+    cluster.startServer('n0');
+    cluster.startServer('n1');
+    cluster.startClient();
+    await cluster.leader();
+    await refusesAll(t, cluster);
+    cluster.startServer('n2');
+    await until('a write', async () => (await cluster.send('PUT', '/v1/kv/new', '1')).status < 300);
+    for (const id of cluster.ids) {
+      await until(`${id} is upgraded`, () => /the data is upgraded/.test(cluster.output(id)));
+      t.regex(cluster.output(id), /the data directory was written by an older version/);
+    }
+    // The gateway takes up to a second to reconnect to a server that was down.
+    await cluster.reaches('GREEN');
+    await holdsAll(t, cluster, facts);
+    const beforeUpgrade = await cluster.get('/v1/kv/greeting?revision=1');
+    t.like(beforeUpgrade, { status: 410, body: { code: 'forgotten' } });
+    const metrics = await cluster.send('GET', '/metrics');
+    t.regex(metrics.body, /^gossip_raft_server_messages_total\{[^}]*kind="/m);
+    await takesLockAndPosts(t, cluster, facts);
+    for (const id of cluster.ids) await until(`${id} has a snapshot`, () => hasNew(cluster, id));
 
-  await cluster.kill(...cluster.ids);
-  for (const id of cluster.ids) cluster.startServer(id);
-  await cluster.reaches('GREEN');
-  await holdsAll(t, cluster, facts);
-  const file = join(cluster.folder, 'cluster.backup');
-  const config = join(cluster.folder, 'client.json');
-  await run(process.execPath, ['dist/main.js', 'backup', file, '--config', config]);
-});
+    await cluster.kill(...cluster.ids);
+    for (const id of cluster.ids) cluster.startServer(id);
+    await cluster.reaches('GREEN');
+    await holdsAll(t, cluster, facts);
+    const file = join(cluster.folder, 'cluster.backup');
+    const config = join(cluster.folder, 'client.json');
+    await run(process.execPath, ['dist/main.js', 'backup', file, '--config', config]);
+  },
+);
 
 test.serial('an upgrade completes after the servers are killed at each of its stages', async t => {
   const cluster = await TestCluster.create(t);

@@ -106,7 +106,10 @@ test.serial('watchers that do not read use bounded memory and are disconnected',
   t.log(`60 MiB of events for 100 stalled watchers increased memory by ${grownMiB} MiB`);
   // Separate buffers would take at least 4 MiB per watcher.
   t.true(grownMiB < 150, `${grownMiB} MiB`);
-  await until('all stalled watchers to be disconnected', async () => (await upstreams(cluster)) === 0);
+  await until(
+    'all stalled watchers to be disconnected',
+    async () => (await upstreams(cluster)) === 0,
+  );
   for (const response of stuck) response.destroy();
 });
 
@@ -132,7 +135,10 @@ test.serial('a watcher resumes from an old revision and then rejoins the shared 
     for (const part of parts) seen.push(...(/"key":"(w\/\w+)"/.exec(part)?.slice(1) ?? []));
   });
   await until('the missed events', () => seen.length === 12);
-  await until('the watcher to rejoin the shared watch', async () => (await upstreams(cluster)) === 1);
+  await until(
+    'the watcher to rejoin the shared watch',
+    async () => (await upstreams(cluster)) === 1,
+  );
   await cluster.send('PUT', '/v1/kv/w/last', 'x');
   await until('the next live event', () => seen.at(-1) === 'w/last');
   t.deepEqual(seen, [...Array.from({ length: 12 }, (_, number) => `w/${number}`), 'w/last']);

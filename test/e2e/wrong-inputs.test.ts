@@ -141,42 +141,48 @@ test.serial('invalid arguments give a one-line error and a non-zero exit code', 
   ]);
 });
 
-test.serial('commands fail promptly with a one-line error when the cluster is unreachable', async t => {
-  const [port = 0] = await freePorts(1);
-  const cluster = await TestCluster.create(t, { count: 1 });
-  const config = join(cluster.folder, 'away.json');
-  writeFileSync(config, JSON.stringify({ nodes: { n0: { host: 'localhost', port } } }));
-  const at = ['--config', config];
-  await refuseAll(t, [
-    [/no leader was found in time/, 'kv', 'GET', 'a', ...at],
-    [/no leader was found in time/, 'kv', 'SET', 'a', 'b', ...at],
-    [/no cluster member is reachable/, 'member', 'list', ...at],
-    [/no cluster member is reachable/, 'member', 'remove', 'n0', ...at],
-    [/no leader was found in time/, 'leader', 'transfer', ...at],
-    [/no leader was found in time/, 'backup', join(cluster.folder, 'x.backup'), ...at],
-  ]);
-});
+test.serial(
+  'commands fail promptly with a one-line error when the cluster is unreachable',
+  async t => {
+    const [port = 0] = await freePorts(1);
+    const cluster = await TestCluster.create(t, { count: 1 });
+    const config = join(cluster.folder, 'away.json');
+    writeFileSync(config, JSON.stringify({ nodes: { n0: { host: 'localhost', port } } }));
+    const at = ['--config', config];
+    await refuseAll(t, [
+      [/no leader was found in time/, 'kv', 'GET', 'a', ...at],
+      [/no leader was found in time/, 'kv', 'SET', 'a', 'b', ...at],
+      [/no cluster member is reachable/, 'member', 'list', ...at],
+      [/no cluster member is reachable/, 'member', 'remove', 'n0', ...at],
+      [/no leader was found in time/, 'leader', 'transfer', ...at],
+      [/no leader was found in time/, 'backup', join(cluster.folder, 'x.backup'), ...at],
+    ]);
+  },
+);
 
-test.serial('commands that the cluster rejects give a one-line error and change nothing', async t => {
-  const cluster = await TestCluster.start(t, { count: 1 });
-  const at = ['--config', join(cluster.folder, 'n0.json')];
-  t.deepEqual(await run(['kv', 'SET', 'word', 'hello', ...at]), {
-    code: 0,
-    stdout: 'OK\n',
-    stderr: '',
-  });
-  await refuseAll(t, [
-    [/the value is not an integer/, 'kv', 'INCR', 'word', ...at],
-    [/member not found: there is no n9, only n0/, 'member', 'remove', 'n9', ...at],
-    [/member not found: there is no n9, only n0/, 'member', 'replace', 'n9', ...at],
-    [/n0 is still running .*--force/, 'member', 'replace', 'n0', ...at],
-    [/n9/, 'leader', 'transfer', 'n9', ...at],
-    [/would|cannot|last|majority/, 'member', 'remove', 'n0', ...at],
-    [/cannot be written/, 'backup', '/proc/x', ...at],
-    [/the store is not empty/, 'restore', '--from-text', write(cluster, 'SET a b 1\n'), ...at],
-  ]);
-  t.is((await run(['kv', 'GET', 'word', ...at])).stdout, 'hello\n');
-});
+test.serial(
+  'commands that the cluster rejects give a one-line error and change nothing',
+  async t => {
+    const cluster = await TestCluster.start(t, { count: 1 });
+    const at = ['--config', join(cluster.folder, 'n0.json')];
+    t.deepEqual(await run(['kv', 'SET', 'word', 'hello', ...at]), {
+      code: 0,
+      stdout: 'OK\n',
+      stderr: '',
+    });
+    await refuseAll(t, [
+      [/the value is not an integer/, 'kv', 'INCR', 'word', ...at],
+      [/member not found: there is no n9, only n0/, 'member', 'remove', 'n9', ...at],
+      [/member not found: there is no n9, only n0/, 'member', 'replace', 'n9', ...at],
+      [/n0 is still running .*--force/, 'member', 'replace', 'n0', ...at],
+      [/n9/, 'leader', 'transfer', 'n9', ...at],
+      [/would|cannot|last|majority/, 'member', 'remove', 'n0', ...at],
+      [/cannot be written/, 'backup', '/proc/x', ...at],
+      [/the store is not empty/, 'restore', '--from-text', write(cluster, 'SET a b 1\n'), ...at],
+    ]);
+    t.is((await run(['kv', 'GET', 'word', ...at])).stdout, 'hello\n');
+  },
+);
 
 function write(cluster: TestCluster, text: string): string {
   const path = join(cluster.folder, 'logs.txt');
@@ -184,10 +190,13 @@ function write(cluster: TestCluster, text: string): string {
   return path;
 }
 
-test.serial('--version prints the version, and GOSSIP_RAFT_CONFIG selects the configuration file', async t => {
-  const { version } = JSON.parse(readFileSync('package.json', 'utf8'));
-  const { stdout } = await run(['--version']);
-  t.is(stdout, `${version} (feature level ${knownLevel})\n`);
-  const { stderr } = await run(['server', 'n0'], { GOSSIP_RAFT_CONFIG: '/nowhere.json' });
-  t.regex(stderr, /\/nowhere\.json: no such file/);
-});
+test.serial(
+  '--version prints the version, and GOSSIP_RAFT_CONFIG selects the configuration file',
+  async t => {
+    const { version } = JSON.parse(readFileSync('package.json', 'utf8'));
+    const { stdout } = await run(['--version']);
+    t.is(stdout, `${version} (feature level ${knownLevel})\n`);
+    const { stderr } = await run(['server', 'n0'], { GOSSIP_RAFT_CONFIG: '/nowhere.json' });
+    t.regex(stderr, /\/nowhere\.json: no such file/);
+  },
+);

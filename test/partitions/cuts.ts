@@ -51,7 +51,7 @@ const packets = 'large';
 
 export const cuts: readonly Cut[] = [
   // Control run, which shows the background noise of the machine.
-  { name: 'nothing', counts: every, lost: [''] },
+  { name: 'none (control)', counts: every, lost: [''] },
   { name: 'leader and a follower', counts: every, lost: ['L-A'] },
   { name: 'leader and the other follower', counts: [3], lost: ['L-B'] },
   { name: 'two followers', counts: every, lost: ['A-B'] },
@@ -62,8 +62,8 @@ export const cuts: readonly Cut[] = [
   { name: 'a follower to the other one', counts: [3], lost: ['A>B'] },
   { name: 'the other follower to the first', counts: [3], lost: ['B>A'] },
   { name: 'leader isolated', counts: every, lost: ['L-*'] },
-  { name: 'leader isolated: outbound only', counts: every, lost: ['L>*'] },
-  { name: 'leader isolated: inbound only', counts: every, lost: ['*>L'] },
+  { name: 'leader isolated: outbound blocked', counts: every, lost: ['L>*'] },
+  { name: 'leader isolated: inbound blocked', counts: every, lost: ['*>L'] },
   {
     name: 'leader and one follower split from the others',
     counts: [5],

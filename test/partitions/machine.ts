@@ -23,6 +23,7 @@ const systems = [startOurs(ours, 0, folder), startEtcd(etcds, ours.length, folde
 const lengthMs = Number(seconds) * 1000;
 const figures = await Promise.all(systems.map(system => play(system, cut, lengthMs)));
 const hasLost = cut.lost.some(links => links !== '');
-if (hasLost && (await lostCount()) === 0) throw new Error(`${name}: the partition dropped no packets`);
+if (hasLost && (await lostCount()) === 0)
+  throw new Error(`${name}: the partition dropped no packets`);
 writeFileSync(join(folder, 'figures.json'), JSON.stringify(figures));
 process.exit();

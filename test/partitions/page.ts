@@ -25,15 +25,15 @@ export function pageOf(results: readonly Result[], run: string, seconds: string)
     const lines = [head, head.map(() => '---'), ...rows].map(cells => `| ${cells.join(' | ')} |`);
     return `## ${count} servers\n\n${lines.join('\n')}\n`;
   });
-  return `# Cuts, beside etcd
+  return `# Network partitions compared with etcd
 
 ${run}
 
-A cluster of this program and one of etcd, with the same times (a heartbeat each 200 ms, elections after 1 s), are cut in the same way at the same time. For ${seconds} s the servers lose packets as each row says; nobody is told of it. Clients, as many as servers, reach all of them and write all the time; each gives a write up after 1 s, and tries the next at once.
+A gossip-raft cluster and an etcd cluster with the same timing (200 ms heartbeats, 1 s election timeout) are partitioned in the same way at the same time. For ${seconds} s, packets on the links in each row are silently dropped: "and" means both directions, and "to" means one. One client per server writes continuously and can reach all servers. A write times out after 1 s, and the client then sends the next.
 
-- **No write**: all gaps of half a second or more between two acknowledged writes while links were lost; behind it the longest, where there were several.
-- **New leaders, terms**: from the cut until the cluster was whole again.
-- **Whole again after**: from the end of the cut until all servers followed one leader for good, and had applied what any of them had by then. 0: they did all the time.
+- **Write downtime**: the sum of all gaps of at least 0.5 s between acknowledged writes during the partition. If there were several, the longest is in parentheses.
+- **New leaders, terms**: counted from the start of the partition until the cluster recovered.
+- **Recovery time**: from the end of the partition until all servers followed one stable leader and had caught up with the entries applied by then. 0 means that no recovery was needed.
 
 ${tables.join('\n')}`;
 }

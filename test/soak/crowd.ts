@@ -104,7 +104,7 @@ function run(order: Order, tell: (tally: Tally) => void): void {
   const times: Tally['tookMs'] = {
     accepted: new Uint32Array(longestMs),
     'accepted, new connection': new Uint32Array(longestMs),
-    'failed': new Uint32Array(longestMs),
+    failed: new Uint32Array(longestMs),
   };
   const clients = new Set<Client>();
   const idle: Client[] = [];

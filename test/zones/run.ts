@@ -37,7 +37,7 @@ export async function benchZones(): Promise<void> {
 
 const head = [
   ...['sync source', 'cross-zone copies', "copies leaving the leader's zone"],
-  ...['median, ms', '99 %, ms', 'max puts/s'],
+  ...['median, ms', 'p99, ms', 'max puts/s'],
 ];
 
 function pageOf(all: readonly Played[]): string {
@@ -48,14 +48,14 @@ function pageOf(all: readonly Played[]): string {
   ]);
   const table = [head, head.map(() => '---'), ...rows].map(cells => `| ${cells.join(' | ')} |`);
   const today = new Date().toISOString().slice(0, 10);
-  return `# Three zones
+  return `# Replication across three zones
 
 \`npm run bench -- zones\`, Node.js ${process.version}, ${cpus().length} cores, ${today}
 
-${3 * perZone} servers, ${perZone} in each zone. Between two zones everything takes ${line.delayMs} ms, and ${(line.bytesPerMs * 8) / 1000} Mbit/s pass in each direction. Objects of 4 KiB are posted beside the leader, 200 a second, and then as many as it can take. Copies are bytes of all kinds, heartbeats included, beside the 4 KiB of a put.
+${3 * perZone} servers, ${perZone} in each zone. Links between zones have a one-way delay of ${line.delayMs} ms and carry ${(line.bytesPerMs * 8) / 1000} Mbit/s in each direction. A client next to the leader puts 4 KiB objects, first at 200 per second and then as fast as possible. "Copies" is all traffic per put, including heartbeats, divided by 4 KiB.
 
 ${table.join('\n')}
 
-All that is posted has to cross to both other zones, so two copies are the least; the rest is gossip.
+Every put must reach both other zones, so the minimum is two copies. The rest is gossip.
 `;
 }
