@@ -36,7 +36,7 @@ const itemMaxBytes = 1024 * mebibyte;
 
 /** Thrown when backup items are out of order or do not match the declared totals. */
 export class BrokenBackup extends Error {
-  override readonly name = 'BrokenBackup';
+  override readonly name = 'CorruptBackupError';
 }
 
 const bytesOfPart = (part: BackupPart): Buffer =>

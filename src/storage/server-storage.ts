@@ -93,7 +93,9 @@ function demandNewest({ term }: Metadata, { runs }: RecoveredLog, path: string):
   const last = runs.at(-1)?.term ?? 0;
   if (last <= term) return;
   throw new StartupError(
-    `${path}/metadata.json is older than the log (term ${term}, but the log has entries of ` + `term ${last}), so this server could vote twice; restore the latest file, or replace ` + 'this server with one that has an empty data directory (member replace)',
+    `${path}/metadata.json is older than the log (term ${term}, but the log has entries of ` +
+      `term ${last}), so this server could vote twice; restore the latest file, or replace ` +
+      'this server with one that has an empty data directory (member replace)',
   );
 }
 

@@ -228,9 +228,9 @@ test.serial('restore rejects a corrupt backup and creates no data directory', as
   const other = await TestCluster.create(t);
   const broken = join(other.folder, 'broken.backup');
   for (const [change, text] of [
-    [(bytes: Buffer) => bytes.subarray(0, bytes.length - 20), /is (cut off|damaged)/],
-    [(bytes: Buffer) => bytes.fill((bytes[400] ?? 0) ^ 1, 400, 401), /is (cut off|damaged)/],
-    [() => Buffer.from('something else'), /is no backup/],
+    [(bytes: Buffer) => bytes.subarray(0, bytes.length - 20), /is (truncated|corrupt)/],
+    [(bytes: Buffer) => bytes.fill((bytes[400] ?? 0) ^ 1, 400, 401), /is (truncated|corrupt)/],
+    [() => Buffer.from('something else'), /is not a backup/],
   ] as const) {
     writeFileSync(broken, change(Buffer.from(whole)));
     const { code, output } = await cli(other, 'restore', broken);

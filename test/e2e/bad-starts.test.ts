@@ -43,13 +43,13 @@ test.serial(
     t.is(corrupt.code, 1);
     t.regex(
       corrupt.stderr,
-      /\.wal is damaged: it is corrupt at byte \d+.*put the file back.*recover/,
+      /\.wal is corrupt: invalid record at byte \d+.*restore the original file.*recover/,
     );
     t.regex(corrupt.stderr, sentence);
 
     writeFileSync(log, sound);
     writeFileSync(join(folder, 'metadata.json'), '{"formatVersion": 1');
-    t.regex((await run('server', 'n0', '--config', config)).stderr, /metadata\.json is damaged/);
+    t.regex((await run('server', 'n0', '--config', config)).stderr, /metadata\.json is corrupt/);
   },
 );
 

@@ -97,7 +97,7 @@ export const containerCases: readonly ContainerCase[] = [
         t.true(said.split('\n').includes(line), line);
       }
       await t.throwsAsync(start('three', { services: [{ name: 'web', image: 'nginx' }] }), {
-        message: 'the image nginx is not allowed here',
+        message: 'the image nginx is not allowed on this server',
       });
       const missing = { name: 'web', image: 'localhost/busybox:9' };
       await t.throwsAsync(start('three', { services: [missing] }), {
@@ -131,7 +131,7 @@ export const containerCases: readonly ContainerCase[] = [
         hasEnded = true;
       });
       await podman.stop();
-      await t.throwsAsync(open().found(), { message: /^no container engine answers/ });
+      await t.throwsAsync(open().found(), { message: /^no container engine responds/ });
       running.stop();
       t.false(hasEnded);
       await podman.start();

@@ -75,7 +75,7 @@ services:
   const [web = '', store = '', warning] = (await fleet.send(follower, file)).split('\n');
   t.regex(web, /^accepted web [a-z]+-[a-z]+-\d+ -> n\d \(load \d+\)$/);
   t.is(store, web.replace('web', 'store'), 'dependent services share an instance');
-  t.is(warning, 'warning: "version" is ignored: there is only one');
+  t.is(warning, 'warning: "version" is ignored: the Compose format is no longer versioned');
   const [instance] = await fleet.areWell(1);
   t.is(instance?.addresses.length, 2);
   t.is(fleet.processes().length, 2);

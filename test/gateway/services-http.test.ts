@@ -225,7 +225,9 @@ test('a deployment takes its name from the YAML file, or else from the name para
   const text = 'ServiceType: Process\n\nversion: 3\nservices:\n  web:\n    command: node web.js\n';
   const named = await app.post('/v1/deployments?name=mine', text, yaml);
   t.like(named, { status: 200, body: { name: 'mine', changed: true } });
-  t.deepEqual(named.body['warnings'], ['"version" is ignored: there is only one']);
+  t.deepEqual(named.body['warnings'], [
+    '"version" is ignored: the Compose format is no longer versioned',
+  ]);
   const own = await app.post('/v1/deployments?name=mine', `name: own\n${text}`, yaml);
   t.like(own.body, { name: 'own' });
 });

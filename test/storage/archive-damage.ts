@@ -127,7 +127,9 @@ export async function checkArchiveCrashes(survivals: number): Promise<string[]> 
       const boot = disk.afterPowerLoss(new Random(point, survival));
       const archive = await openArchive(boot);
       const isThere = archive.lastSeq >= Math.max(...added) && archive.missing.length === 0;
-      const text = isThere ? undefined : `ends at ${archive.lastSeq}, lacks ${archive.damagedFiles}`;
+      const text = isThere
+        ? undefined
+        : `ends at ${archive.lastSeq}, lacks ${archive.damagedFiles}`;
       if (text !== undefined) violations.push(`at ${point}, ${survival}: ${text}`);
     }
   }
@@ -160,7 +162,8 @@ export async function checkExtending(): Promise<string | undefined> {
   await Promise.all([archive.extend(gap, whole()), archive.extend(gap, whole())]);
   for (const opened of [archive, await openArchive(disk)]) {
     const held = [opened.lastSeq, opened.throughIndex, opened.missing.length, opened.files.length];
-    if (held.join() !== [lastSeq + 8, 200, 0, fileCount + 1].join()) return `unexpected archive state: ${held}`;
+    if (held.join() !== [lastSeq + 8, 200, 0, fileCount + 1].join())
+      return `unexpected archive state: ${held}`;
     let count = 0;
     for await (const batch of opened.read(1)) count += batch.count;
     if (count !== lastSeq + 8) return `unexpected entry count: ${count}`;

@@ -101,7 +101,10 @@ function* damaged(whole: Buffer): Generator<readonly [string, Buffer]> {
     yield [`frame ${place} twice`, joined(frames.toSpliced(place, 0, frame))];
     const next = frames[place + 1];
     if (next !== undefined)
-      yield [`frame ${place} swapped with the next`, joined(frames.toSpliced(place, 2, next, frame))];
+      yield [
+        `frame ${place} swapped with the next`,
+        joined(frames.toSpliced(place, 2, next, frame)),
+      ];
   }
 }
 

@@ -89,7 +89,9 @@ async function checkMisnamedFiles(): Promise<string[]> {
     const text = await openLog(broken, undefined, 1_000_000).then(
       async ({ log, shortfall }) => {
         await log.close();
-        return shortfall?.file === path ? undefined : `the wrong file was reported: ${shortfall?.file}`;
+        return shortfall?.file === path
+          ? undefined
+          : `the wrong file was reported: ${shortfall?.file}`;
       },
       (error: Error) => error.message,
     );
@@ -106,12 +108,14 @@ async function judge(disk: SimulatedDisk): Promise<string | undefined> {
     await log.close();
     const { lastIndex, tail } = recovered;
     const isWhole = lastIndex === entryCount;
-    if (!isWhole && shortfall === undefined) return `silent loss: only ${lastIndex} of ${entryCount} entries`;
+    if (!isWhole && shortfall === undefined)
+      return `silent loss: only ${lastIndex} of ${entryCount} entries`;
     const isSound = tail.every(({ index, payload }) =>
       Buffer.from(payload).equals(entry(index, 1).payload),
     );
     if (!isSound || tail.length !== lastIndex) return 'found a wrong payload or a gap';
-    if (shortfall !== undefined && !openMetadata(disk).isRecovering) return 'the loss was not persisted';
+    if (shortfall !== undefined && !openMetadata(disk).isRecovering)
+      return 'the loss was not persisted';
     // A second start must find a valid log and none of the quarantined files.
     const again = await openLog(disk, undefined, 1_000_000);
     await again.log.close();

@@ -154,7 +154,9 @@ function judge(disk: SimulatedDisk, done: number): string | undefined {
     const metadata = open(disk);
     // The write in flight may or may not have completed.
     const isThere = isAsAfter(metadata, done) || isAsAfter(metadata, done + 1);
-    return isThere ? undefined : `unexpected content after ${done} writes: ${disk.readTextIfPresent(path)}`;
+    return isThere
+      ? undefined
+      : `unexpected content after ${done} writes: ${disk.readTextIfPresent(path)}`;
   } catch (error) {
     return (error as Error).message;
   }
@@ -172,10 +174,11 @@ export function checkMetadataFlips(): string[] {
       broken[place] = (broken[place] ?? 0) ^ bit;
       disk.overwrite(path, broken);
       try {
-        if (!isAsAfter(open(disk), writes.length)) violations.push(`a flip in byte ${place} was not detected`);
+        if (!isAsAfter(open(disk), writes.length))
+          violations.push(`a flip in byte ${place} was not detected`);
       } catch (error) {
         const { message } = error as Error;
-        if (!/is damaged .*put back the file|format version/.test(message))
+        if (!/is corrupt .*restore the original file|format version/.test(message))
           violations.push(message);
       }
     }

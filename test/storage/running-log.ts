@@ -46,7 +46,8 @@ async function judgeFile(
     // Record padding is not checksummed, so flips in zero bytes may go undetected.
     const isMissed = found.length === 0 && content[place] !== 0;
     if (isMissed) return `a bit flip at byte ${place} was not detected`;
-    if (found.some(one => one.path !== path)) return `the wrong file was reported: ${found[0]?.path}`;
+    if (found.some(one => one.path !== path))
+      return `the wrong file was reported: ${found[0]?.path}`;
   }
   disk.overwrite(path, Buffer.concat([content, Buffer.from('torn')]));
   const behind = await damageIn(log, disk);
@@ -112,7 +113,8 @@ async function judgeClosed(): Promise<string | undefined> {
   const before = await log.read(range);
   await log.close();
   const after = await log.read(range);
-  if (before.length === 0 || after.length > 0) return `read ${before.length} before close, ${after.length} after`;
+  if (before.length === 0 || after.length > 0)
+    return `read ${before.length} before close, ${after.length} after`;
   if (disk.openCount > 0) return `${disk.openCount} files stay open`;
   return failures.length > 0 ? `the log failed after close: ${failures}` : undefined;
 }

@@ -185,7 +185,7 @@ test('a corrupt snapshot or one from another cluster is rejected along with its 
   t.is(await fetcher.fetch('n1' as NodeId), undefined);
   sent = await fileOf('another' as ClusterId);
   t.is(await fetcher.fetch('n1' as NodeId), undefined);
-  t.regex(said.join(), /is damaged.*the snapshot belongs to cluster another/);
+  t.regex(said.join(), /is corrupt.*the snapshot belongs to cluster another/);
   t.deepEqual([received.lastSeq, received.throughIndex], [0, 0]);
   sent = sound;
   t.is((await fetcher.fetch('n1' as NodeId))?.position.index, 9 as LogIndex);

@@ -44,7 +44,7 @@ export type AgentMemory = {
   readonly overlapping: readonly string[];
 };
 
-export type AgentOptions = {
+export type AgentOptions = AgentStateStore & {
   readonly door: AgentDoor;
   /** Drivers by name. */
   readonly drivers: ReadonlyMap<string, Driver>;
@@ -52,6 +52,9 @@ export type AgentOptions = {
   readonly now: () => number;
   /** Starts a one-shot timer and returns a function that cancels it. */
   readonly after: (delayMs: number, run: () => void) => () => void;
+};
+
+export type AgentStateStore = {
   /** The machine's current boot ID. */
   readonly boot: string;
   /** State saved by the previous agent, if there was one. */

@@ -3,7 +3,10 @@ import { z } from 'zod';
 const wordPattern = /(?:[^\s"'\\]|\\.|"(?:[^"\\]|\\.)*"|'[^']*')+/gs;
 const partPattern = /\\(.)|"((?:[^"\\]|\\.)*)"|'([^']*)'/gs;
 
-/** Splits a command line using shell quoting rules. Returns undefined for an unclosed quote. */
+/**
+ * Splits a command line using shell quoting rules. Returns undefined for an unclosed quote.
+ * The `shlex` package is not a substitute: it keeps the backslash of `\$` inside double quotes.
+ */
 function wordsIn(line: string): readonly string[] | undefined {
   if (line.replaceAll(wordPattern, '').trim() !== '') return undefined;
   return (line.match(wordPattern) ?? []).map(word =>

@@ -8,8 +8,8 @@ import { serviceKeys } from './service-keys.ts';
 const ownMaking = "the container engine's defaults apply";
 const volumeKeys = keys({
   driver: supported(z.literal('local', { error: 'expected "local"' }).optional(), 'only `local`'),
-  driver_opts: refused('own namespaces'),
-  external: refused('whole document'),
+  driver_opts: refused('host isolation'),
+  external: refused('self-contained'),
   labels: ignored(ownMaking),
   name: ignored('volume names are generated per deployment'),
 });
@@ -19,8 +19,8 @@ const networkKeys = keys({
     z.enum(['bridge', 'overlay'], { error: 'expected "bridge"' }).optional(),
     'only `bridge`',
   ),
-  driver_opts: refused('own namespaces'),
-  external: refused('whole document'),
+  driver_opts: refused('host isolation'),
+  external: refused('self-contained'),
   internal: ignored('services have the same network access as their server'),
   attachable: ignored('only services in this file can join the network'),
   enable_ipv4: ignored(ownMaking),
@@ -32,10 +32,10 @@ const networkKeys = keys({
 
 const fileKeys = keys({
   file: supported(absolutePath, 'an allowed path on the servers'),
-  environment: refused('whole document'),
-  external: refused('whole document'),
-  content: refused('whole document'),
-  template_driver: refused('whole document'),
+  environment: refused('self-contained'),
+  external: refused('self-contained'),
+  content: refused('self-contained'),
+  template_driver: refused('self-contained'),
   labels: ignored('secrets and configs are mounted as plain files'),
   name: ignored('secrets and configs are mounted as plain files'),
 });
@@ -66,6 +66,6 @@ export const documentKeys = keys({
     '`service`: places each service independently',
   ),
   version: ignored('the Compose format is no longer versioned'),
-  include: refused('whole document'),
+  include: refused('self-contained'),
 });
 export type ComposeDocument = z.output<typeof documentKeys>;

@@ -87,7 +87,9 @@ function* tokensOf(text: string, at: (offset: number) => string): Generator<CST.
       throw new BadDeployment('tooLarge', `the document has more than ${lexemesMax} tokens`, hint);
     }
     if (parser.stack.length > levelsMax) {
-      throw unreadable(`${at(parser.offset)}the document is nested deeper than ${levelsMax} levels`);
+      throw unreadable(
+        `${at(parser.offset)}the document is nested deeper than ${levelsMax} levels`,
+      );
     }
   }
   yield* parser.end();
@@ -108,7 +110,8 @@ function refuseOddNodes(document: Document, at: (offset: number) => string): voi
   visit(document, {
     Alias: () => {
       aliases += 1;
-      if (aliases > aliasesMax) throw unreadable(`the document has more than ${aliasesMax} aliases`);
+      if (aliases > aliasesMax)
+        throw unreadable(`the document has more than ${aliasesMax} aliases`);
     },
     Map: (_, map) => refuseOddKeys(map, at),
   });

@@ -15,9 +15,9 @@ export const fateOf = (shape: z.ZodType): KeyFate | undefined => fates.get(shape
 
 /** Reasons why a key is always refused, regardless of the server configuration. */
 const rules = {
-  'no more rights': 'services must run unprivileged',
-  'own namespaces': 'services must be isolated from the host',
-  'whole document': 'servers receive only this file and run all of it',
+  'no privileges': 'services must run unprivileged',
+  'host isolation': 'services must be isolated from the host',
+  'self-contained': 'servers receive only this file and run all of it',
 } as const;
 
 /** Marks a key as supported, with an optional note for the documentation. */

@@ -45,7 +45,8 @@ function problemOf(
 ): string | undefined {
   if (port < firstPort)
     return `, which violates the rule "free port": expected ${firstPort} or more`;
-  if (takenPorts.has(port)) return ', which violates the rule "free port": the cluster uses this port';
+  if (takenPorts.has(port))
+    return ', which violates the rule "free port": the cluster uses this port';
   if ([loopback, ...addresses].map(canonicalHost).includes(canonicalHost(host))) return undefined;
   return ` on ${host}, which violates the rule "loopback": expected ${loopback}`;
 }

@@ -13,7 +13,9 @@ import { cpus, duration, memory } from './quantities.ts';
 import { mounts, usedFiles } from './volumes.ts';
 
 const flag = z.boolean({ error: 'expected true or false' });
-const line = z.string({ error: 'expected a string' }).min(1, { error: 'expected a non-empty string' });
+const line = z
+  .string({ error: 'expected a string' })
+  .min(1, { error: 'expected a non-empty string' });
 const signalError = 'expected a signal such as "SIGTERM"';
 const signal = z
   .string({ error: signalError })
@@ -53,7 +55,7 @@ const membership = keys({
   link_local_ips: ignored(ownNetwork),
   mac_address: ignored(ownNetwork),
   interface_name: ignored(ownNetwork),
-  driver_opts: refused('own namespaces'),
+  driver_opts: refused('host isolation'),
   gw_priority: ignored(ownNetwork),
   priority: ignored(ownNetwork),
 });
@@ -137,7 +139,10 @@ const reaching = {
 
 const withoutEffect = {
   ...{ container_name: ignored(ownName), hostname: ignored(ownName), domainname: ignored(ownName) },
-  ...{ annotations: ignored('use `labels`'), attach: ignored('use `service logs` to see the output') },
+  ...{
+    annotations: ignored('use `labels`'),
+    attach: ignored('use `service logs` to see the output'),
+  },
   ...{ logging: ignored('the server stores the logs'), platform: ignored(engineChoice) },
   ...{ pull_policy: ignored(engineChoice), runtime: ignored(engineChoice) },
   ...{ isolation: ignored(engineChoice), storage_opt: ignored(engineChoice) },
@@ -162,25 +167,25 @@ const hasNoNewRights = (value: unknown): boolean =>
   [value ?? []].flat().every(one => /^no-new-privileges(?::true)?$/.test(String(one)));
 
 const forbidden = {
-  ...{ privileged: refused('no more rights'), cap_add: refused('no more rights') },
-  ...{ devices: refused('no more rights'), device_cgroup_rules: refused('no more rights') },
-  ...{ gpus: refused('no more rights'), group_add: refused('no more rights') },
+  ...{ privileged: refused('no privileges'), cap_add: refused('no privileges') },
+  ...{ devices: refused('no privileges'), device_cgroup_rules: refused('no privileges') },
+  ...{ gpus: refused('no privileges'), group_add: refused('no privileges') },
   ...{
-    security_opt: refused('no more rights', hasNoNewRights),
-    sysctls: refused('no more rights'),
+    security_opt: refused('no privileges', hasNoNewRights),
+    sysctls: refused('no privileges'),
   },
-  ...{ oom_kill_disable: refused('no more rights'), oom_score_adj: refused('no more rights') },
-  ...{ credential_spec: refused('no more rights'), use_api_socket: refused('no more rights') },
-  ...{ network_mode: refused('own namespaces'), pid: refused('own namespaces') },
-  ...{ ipc: refused('own namespaces'), uts: refused('own namespaces') },
-  ...{ userns_mode: refused('own namespaces'), cgroup: refused('own namespaces') },
-  ...{ cgroup_parent: refused('own namespaces'), volumes_from: refused('own namespaces') },
-  ...{ external_links: refused('own namespaces') },
-  ...{ build: refused('whole document'), develop: refused('whole document') },
-  ...{ extends: refused('whole document'), env_file: refused('whole document') },
-  ...{ label_file: refused('whole document'), profiles: refused('whole document') },
-  ...{ provider: refused('whole document') },
-  ...{ post_start: refused('whole document'), pre_stop: refused('whole document') },
+  ...{ oom_kill_disable: refused('no privileges'), oom_score_adj: refused('no privileges') },
+  ...{ credential_spec: refused('no privileges'), use_api_socket: refused('no privileges') },
+  ...{ network_mode: refused('host isolation'), pid: refused('host isolation') },
+  ...{ ipc: refused('host isolation'), uts: refused('host isolation') },
+  ...{ userns_mode: refused('host isolation'), cgroup: refused('host isolation') },
+  ...{ cgroup_parent: refused('host isolation'), volumes_from: refused('host isolation') },
+  ...{ external_links: refused('host isolation') },
+  ...{ build: refused('self-contained'), develop: refused('self-contained') },
+  ...{ extends: refused('self-contained'), env_file: refused('self-contained') },
+  ...{ label_file: refused('self-contained'), profiles: refused('self-contained') },
+  ...{ provider: refused('self-contained') },
+  ...{ post_start: refused('self-contained'), pre_stop: refused('self-contained') },
 };
 
 export const serviceKeys = keys({ ...running, ...reaching, ...withoutEffect, ...forbidden });

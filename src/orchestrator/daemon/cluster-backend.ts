@@ -34,7 +34,8 @@ export class ClusterAgentDoor implements AgentDoor {
 
   async begin(): Promise<number> {
     const answer = await this.#say({ op: 'services.begin', node: this.#node });
-    if (answer?.op !== 'services.begin') throw new Error('the cluster does not support services yet');
+    if (answer?.op !== 'services.begin')
+      throw new Error('the cluster does not support services yet');
     return answer.epoch;
   }
 

@@ -3,7 +3,7 @@ import { join } from 'node:path';
 import { setTimeout as wait } from 'node:timers/promises';
 import { StartupError } from '../../common/errors/startup-error.ts';
 import { tryLock } from '../../common/platform/flock.ts';
-import type { AgentMemory, AgentOptions } from '../agent/agent.ts';
+import type { AgentMemory, AgentStateStore } from '../agent/agent.ts';
 import { overwrite } from '../drivers/overwrite.ts';
 import { startOf } from '../drivers/process/process-record.ts';
 import { bootId } from '../drivers/process/process-table.ts';
@@ -43,7 +43,7 @@ async function lockUntilExit(folder: string): Promise<void> {
   }
 }
 
-export function memoryIn(folder: string): Pick<AgentOptions, 'boot' | 'memory' | 'keepMemory'> {
+export function memoryIn(folder: string): AgentStateStore {
   const path = join(folder, 'memory.json');
   return {
     boot: bootId(),

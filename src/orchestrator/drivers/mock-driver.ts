@@ -34,7 +34,8 @@ export class MockDriver implements Driver {
     if (endsAfterMs > 0) {
       setTimeout(() => end({ isSuccess: false, message: 'simulated crash' }), endsAfterMs).unref();
     }
-    const check = async (): Promise<string> => (fails === 'health' ? 'simulated health check failure' : '');
+    const check = async (): Promise<string> =>
+      fails === 'health' ? 'simulated health check failure' : '';
     return { addresses: [], ended, stop, kill: stop, check };
   }
 }

@@ -265,7 +265,9 @@ export class JournalArchive {
       last = batch;
     }
     if (last === undefined || last.firstSeq + last.count - 1 !== gap.lastSeq) {
-      throw new Error(`journal entries ${gap.firstSeq} to ${gap.lastSeq} were not received completely`);
+      throw new Error(
+        `journal entries ${gap.firstSeq} to ${gap.lastSeq} were not received completely`,
+      );
     }
     return this.#finish(writing, last, throughIndex ?? last.index);
   }
@@ -289,14 +291,16 @@ export class JournalArchive {
     let next = Math.max(fromSeq, this.#floor.firstSeq);
     for (const file of [...this.#files]) {
       if (file.lastSeq < next) continue;
-      if (file.firstSeq > next) throw new DamagedFile(`the file with journal entry ${next} is missing`);
+      if (file.firstSeq > next)
+        throw new DamagedFile(`the file with journal entry ${next} is missing`);
       for await (const batch of this.readFile(file)) {
         const end = batch.firstSeq + batch.count;
         if (end > fromSeq) yield batch;
         next = Math.max(next, end);
       }
     }
-    if (next <= this.lastSeq) throw new DamagedFile(`the file with journal entry ${next} is missing`);
+    if (next <= this.lastSeq)
+      throw new DamagedFile(`the file with journal entry ${next} is missing`);
   }
 
   /**

@@ -52,7 +52,7 @@ export type FileSystem = {
  * would falsely report success.
  */
 export class FailedSync extends Error {
-  override readonly name = 'FailedSync';
+  override readonly name = 'FsyncError';
   readonly code: string | undefined;
 
   constructor(cause: Error) {

@@ -12,7 +12,7 @@ const readBytes = mebibyte;
 
 /** Thrown when a file is corrupt or not of the expected type. */
 export class DamagedFile extends Error {
-  override readonly name = 'DamagedFile';
+  override readonly name = 'CorruptFileError';
 }
 
 export class FrameWriter {

@@ -108,7 +108,10 @@ class Reading implements LogFiles {
       this.below.push(segment.path);
     }
     this.below.push(...this.above.splice(0));
-    const missing = { path: this.#pathOf(this.#floor?.firstIndex ?? 0), why: 'the file is missing' };
+    const missing = {
+      path: this.#pathOf(this.#floor?.firstIndex ?? 0),
+      why: 'the file is missing',
+    };
     const wasThere = this.#floor !== undefined && this.#floor.firstIndex < firstIndex;
     this.repaired ??= this.damage ?? (wasThere ? missing : undefined);
     this.segments = [];
@@ -127,13 +130,13 @@ class Reading implements LogFiles {
     const how = { firstIndex, directoryId, nextFirstIndex, isKnown, bufferFor };
     const { segment, ending } = await scanSegment(file, path, how, entry => this.#take(entry));
     this.tail.copyFrom(firstIndex);
-    if (ending.type === 'damaged') this.damage = { path, why: ending.why };
+    if (ending.type === 'corrupt') this.damage = { path, why: ending.why };
     if (ending.type === 'torn') await cutAt(segment, segment.endOffset);
-    if (ending.type === 'unbegun') {
+    if (ending.type === 'uninitialized') {
       await this.#close(file);
       fileSystem.remove(path);
       fileSystem.syncDirectory(directory);
-    } else if (ending.type === 'damaged' && segment.lastIndex < firstIndex) {
+    } else if (ending.type === 'corrupt' && segment.lastIndex < firstIndex) {
       await this.#close(file);
       this.above.push(path);
     } else {

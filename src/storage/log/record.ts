@@ -8,11 +8,11 @@ import type { Entry, LogIndex, Term, WallMs } from '../../consensus/state/types.
  *   0  u32  magic (what kind of record this is)
  *   4  u32  payload length
  *   8  u32  crc32 of everything from byte 12 to the end of the payload
- *  12  u32  crc of the record before: records cannot be missing, doubled or swapped unnoticed
+ *  12  u32  crc of the previous record, which detects missing, duplicated or swapped records
  *  16  f64  index        24  f64  term        32  f64  wallMs
- *  40  f64  durableBefore: the entry up to which the log was known to be on the disk when this
- *           record was written. A damaged entry at or below such a mark was acknowledged, so it is
- *           corruption; above all marks it is a write that the crash has torn.
+ *  40  f64  durableBefore: the highest index that was known to be durable when this
+ *           record was written. An invalid entry at or below it was acknowledged, which means
+ *           corruption; an invalid entry above every such index is a torn write.
  *  48       payload
  *
  * Numbers are doubles because they are exact up to 2^53, as everywhere in the program.

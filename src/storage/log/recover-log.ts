@@ -87,7 +87,9 @@ export async function recoverLog(
 function beginRecovery({ canRebuild, floorStore }: RecoverOptions, { path, why }: Damage): void {
   if (!canRebuild) {
     throw new StartupError(
-      `the log file ${path} is corrupt: ${why}. No majority of other servers can rebuild ` + 'it: restore the original file, or create a new cluster from the most complete ' + 'remaining data directory (gossip-raft recover)',
+      `the log file ${path} is corrupt: ${why}. No majority of other servers can rebuild ` +
+        'it: restore the original file, or create a new cluster from the most complete ' +
+        'remaining data directory (gossip-raft recover)',
     );
   }
   floorStore.update({ isRecovering: true });

@@ -16,13 +16,13 @@ import {
 export type Scan = {
   readonly segment: Segment;
   readonly ending:
-    | { readonly type: 'sound' }
+    | { readonly type: 'clean' }
     /** The trailing bytes are neither a record nor zeros: a crash tore the last write. */
     | { readonly type: 'torn' }
     /** Creation was interrupted before the header became durable, so the segment has no entries. */
-    | { readonly type: 'unbegun' }
+    | { readonly type: 'uninitialized' }
     /** Data that was once durable is invalid. Truncating it would lose acknowledged entries. */
-    | { readonly type: 'damaged'; readonly why: string };
+    | { readonly type: 'corrupt'; readonly why: string };
 };
 
 type ScanOptions = {
@@ -56,7 +56,7 @@ export async function scanSegment(
     const isUnbegun =
       options.nextFirstIndex === undefined && !(options.isKnown ?? hasHeader(content));
     const why = 'the header is invalid';
-    return { segment, ending: isUnbegun ? { type: 'unbegun' } : { type: 'damaged', why } };
+    return { segment, ending: isUnbegun ? { type: 'uninitialized' } : { type: 'corrupt', why } };
   }
   for (
     let record = nextRecord(content, segment);
@@ -72,14 +72,14 @@ export async function scanSegment(
     segment.lastCrc = record.crc;
   }
   const written = withoutZeros(content);
-  if (written.length <= segment.endOffset) return { segment, ending: { type: 'sound' } };
+  if (written.length <= segment.endOffset) return { segment, ending: { type: 'clean' } };
   // If no entry is missing, the trailing bytes are a durability mark that was never synced.
   const isWhole = options.nextFirstIndex === segment.lastIndex + 1;
-  if (isWhole) return { segment, ending: { type: 'sound' } };
+  if (isWhole) return { segment, ending: { type: 'clean' } };
   const isLast = options.nextFirstIndex === undefined;
   if (isLast && !wasDurable(written, segment)) return { segment, ending: { type: 'torn' } };
   const why = `invalid record at byte ${segment.endOffset}, in entry ${segment.lastIndex + 1}`;
-  return { segment, ending: { type: 'damaged', why } };
+  return { segment, ending: { type: 'corrupt', why } };
 }
 
 const newSegment = (
@@ -115,7 +115,8 @@ function hasSoundHeader(
   const found = header.readUInt32LE(8);
   if (found !== segmentFormatVersion) {
     throw new StartupError(
-      `the log file ${path} has format version ${found}, but this release reads version ` + `${segmentFormatVersion}; run the release that wrote it`,
+      `the log file ${path} has format version ${found}, but this release reads version ` +
+        `${segmentFormatVersion}; run the release that wrote it`,
     );
   }
   // A segment of this directory under the wrong file name counts as corrupt.

@@ -42,7 +42,7 @@ export type OpenedLog = Omit<OpenedFiles, 'segments' | 'tail'> & {
 
 type Work =
   | { readonly type: 'write'; readonly entries: Entry[]; readonly logGeneration: number }
-  | { readonly type: 'cut'; readonly fromIndex: number; readonly logGeneration: number }
+  | { readonly type: 'truncate'; readonly fromIndex: number; readonly logGeneration: number }
   | { readonly type: 'reset'; readonly baseIndex: number; readonly logGeneration: number };
 
 /**
@@ -146,7 +146,7 @@ export class WriteAheadLog implements LogStore {
     assert(fromIndex >= this.firstIndex, 'a truncation must stay within the log');
     this.#generation = logGeneration;
     this.#tail.truncate(fromIndex);
-    this.#work.push({ type: 'cut', fromIndex, logGeneration });
+    this.#work.push({ type: 'truncate', fromIndex, logGeneration });
     this.#start();
   }
 
@@ -343,7 +343,7 @@ export class WriteAheadLog implements LogStore {
 
   async #remove(work: Exclude<Work, { type: 'write' }>): Promise<void> {
     this.#cutCount += 1;
-    if (work.type === 'cut') await this.#cut(work.fromIndex);
+    if (work.type === 'truncate') await this.#cut(work.fromIndex);
     else await this.#clear(work.baseIndex);
     this.#cutCount += 1;
   }

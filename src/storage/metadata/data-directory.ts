@@ -46,7 +46,8 @@ export function createDataDirectory(path: string, fileSystem: FileSystem): void 
     accessSync(path, constants.R_OK | constants.W_OK | constants.X_OK);
   } catch (error) {
     throw new StartupError(
-      `the data directory ${path} cannot be used: ${reasonOf(error)}; choose another one ` + 'with --data-dir, or fix its permissions',
+      `the data directory ${path} cannot be used: ${reasonOf(error)}; choose another one ` +
+        'with --data-dir, or fix its permissions',
     );
   }
 }
@@ -69,7 +70,8 @@ function openMetadata(
   const strays = fileSystem.list(path).filter(isStateFile);
   if (isNew && strays.length > 0) {
     throw new StartupError(
-      `the data directory ${path} holds ${strays[0]} but no metadata.json; restore the ` + 'file, or replace this server with one that has an empty data directory',
+      `the data directory ${path} holds ${strays[0]} but no metadata.json; restore the ` +
+        'file, or replace this server with one that has an empty data directory',
     );
   }
   const metadata = new Metadata(adapter, newDocument({ ...owner, directoryId: randomUUID() }));

@@ -109,7 +109,8 @@ export function decodeMetadata(text: string, path: string): MetadataDocument {
   const found = content['formatVersion'];
   if (typeof found === 'number' && found > formatVersion) {
     throw new StartupError(
-      `${path} has format version ${found}, but this release reads up to ${formatVersion}; ` + 'run the newer release that wrote it',
+      `${path} has format version ${found}, but this release reads up to ${formatVersion}; ` +
+        'run the newer release that wrote it',
     );
   }
   const isOfVersion1 = found === 1 && checksum === undefined;
@@ -144,5 +145,7 @@ function problemOf(error: z.ZodError | undefined): string | undefined {
 
 const damaged = (path: string, what: string): StartupError =>
   new StartupError(
-    `${path} is corrupt (${what}), so this server's vote is unknown; restore the original ` + 'file, or replace this server with one that has an empty data directory (member ' + 'replace)',
+    `${path} is corrupt (${what}), so this server's vote is unknown; restore the original ` +
+      'file, or replace this server with one that has an empty data directory (member ' +
+      'replace)',
   );

@@ -202,7 +202,8 @@ async function beginningOf(reader: FrameReader, path: string): Promise<Beginning
       };
     default:
       throw new DamagedFile(
-        `${path} has format version ${header.formatVersion}, but this release reads up to ` + `${formatVersion}; restore it with the release that created it`,
+        `${path} has format version ${header.formatVersion}, but this release reads up to ` +
+          `${formatVersion}; restore it with the release that created it`,
       );
   }
 }

@@ -198,7 +198,9 @@ function headerOf(value: unknown, path: string): SnapshotHeader {
   // Snapshots from before release 0.2 store the cluster name under the key `clusterId`.
   const name = clusterName ?? clusterId;
   if (!readableVersions.includes(version) || name === undefined || position === undefined) {
-    throw new DamagedFile(`${path} has an unsupported header; expected format version ${formatVersion} or older`);
+    throw new DamagedFile(
+      `${path} has an unsupported header; expected format version ${formatVersion} or older`,
+    );
   }
   const { term, index } = position;
   return {

@@ -31,7 +31,8 @@ test('a server that lost its archive fails reads of old entries and does not reu
   await server.restart();
   await t.throwsAsync(server.page(1, 10), {
     instanceOf: UnreadableObjects,
-    message: /^journal entry 1 cannot be read on this server: the file with object 1 is missing$/,
+    message:
+      /^journal entry 1 cannot be read on this server: the file with journal entry 1 is missing$/,
   });
   server.post(1);
   const [last] = await server.page(301, 10);

@@ -22,7 +22,7 @@ const read = (text: string) => {
 };
 const pageName = 'docs/reference/compose.md';
 
-test('every bad document is refused with one sentence that says where and why', t => {
+test('each invalid compose file is rejected with a one-line message giving location and cause', t => {
   t.true(badDocuments.length >= 40);
   for (const [text, problem] of badDocuments) {
     const shown = text.slice(0, 300);
@@ -32,7 +32,7 @@ test('every bad document is refused with one sentence that says where and why', 
   }
 });
 
-test('short and long forms, lists and objects are the same', t => {
+test('short and long Compose syntax produce the same units', t => {
   const short = read(`ServiceType: Docker
 
 services:
@@ -109,7 +109,7 @@ secrets: {key: {file: /etc/key}}
   });
 });
 
-test('a process is a program with its arguments, and says when it is well', t => {
+test('a process service is parsed with its command, health check and constraints', t => {
   const { name, units, warnings } = read(`
 version: "3.8"
 name: shop
@@ -127,8 +127,8 @@ services:
 `);
   t.is(name, 'shop');
   t.deepEqual(warnings, [
-    '"services.web.container_name" is ignored: instances have names of their own',
-    '"version" is ignored: there is only one',
+    '"services.web.container_name" is ignored: instance names are generated',
+    '"version" is ignored: the Compose format is no longer versioned',
   ]);
   t.is(units.length, 1);
   t.like(units[0], { driver: 'process', replicas: 3, mayOverlap: true, restart: 'always' });
@@ -146,7 +146,7 @@ services:
   });
 });
 
-test('services that belong together stay together, unless they are split', t => {
+test('services that share dependencies, volumes or networks form one unit, unless split', t => {
   const text = `
 ServiceType: Docker
 services:
@@ -164,7 +164,7 @@ networks: {inner: }
   const groups = (from: string) => read(from).units.map(({ services }) => services.join(' '));
   t.deepEqual(groups(text), ['web job', 'alone', 'reader writer', 'front back', 'other']);
   const [{ restart, content } = { restart: 'never', content: undefined }] = read(text).units;
-  t.is(restart, 'always', 'that of the service that lasts');
+  t.is(restart, 'always', 'the long-running service sets the restart policy');
   t.deepEqual(content?.services[0]?.after, [{ service: 'job', is: 'completed' }]);
   const split = read(`x-split: service${text}`);
   t.is(split.units.length, 8);
@@ -172,7 +172,7 @@ networks: {inner: }
   t.regex(split.warnings.join(), /"services.web.depends_on" is ignored/);
 });
 
-test('what must not run twice at once ends before its successor begins', t => {
+test('stateful and one-off services default to stop-first updates', t => {
   const orderOf = (service: string): string | undefined =>
     read(`ServiceType: Docker\nservices: {web: {image: a, ${service}}}`).units[0]?.order;
   t.is(orderOf('volumes: ["/srv/x:/x"]'), 'stopFirst');
@@ -181,7 +181,7 @@ test('what must not run twice at once ends before its successor begins', t => {
   t.is(orderOf('restart: "no", deploy: {update_config: {order: start-first}}'), 'startFirst');
 });
 
-test('a long number keeps its digits, and a constraint counts once', t => {
+test('large integers keep their digits, and duplicate constraints are merged', t => {
   const constraints = JSON.stringify(Array(30).fill('node.labels.disk == fast'));
   const [unit] = read(`ServiceType: Process
 services:
@@ -198,7 +198,7 @@ services:
   t.is(unit?.constraints.length, 1);
 });
 
-test('the page of services shows what becomes of every key', t => {
+test('the Compose reference documents every key', t => {
   const page = readFileSync(pageName, 'utf8');
   t.true(page.includes(topKeysTable), `${pageName} lacks this:\n${topKeysTable}`);
   t.true(page.includes(serviceKeysTable), `${pageName} lacks this:\n${serviceKeysTable}`);

@@ -27,7 +27,8 @@ function keysOf(shape: z.ZodType | undefined): Readonly<Record<string, z.ZodType
 function rowsOf(keys: Readonly<Record<string, z.ZodType>>, path = ''): Row[] {
   return Object.entries(keys).flatMap(([name, shape]) => {
     const fate = fateOf(shape);
-    if (fate === undefined) throw new Error(`${path}${name} is not marked as supported, ignored or refused`);
+    if (fate === undefined)
+      throw new Error(`${path}${name} is not marked as supported, ignored or refused`);
     const inner = rowsOf(keysOf(shape), `${path}${name}.`);
     const isSaidWithin = fate.says === 'as in compose' && inner.length > 0;
     return isSaidWithin ? inner : [{ key: path + name, fate }, ...inner];

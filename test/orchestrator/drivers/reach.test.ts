@@ -106,9 +106,9 @@ test('an agent tunnels only to its own instances, and only with a valid token', 
   const socket = await openWay({ address: own, door });
   socket.end(large);
   t.is((await allOf(socket)).length, 'own '.length + large.length);
-  await t.throwsAsync(openWay({ address: foreign, door }), { message: /does not pass on/ });
+  await t.throwsAsync(openWay({ address: foreign, door }), { message: /refused a tunnel/ });
   const stranger = { ...door, token: 'guessed' };
-  await t.throwsAsync(openWay({ address: own, door: stranger }), { message: /does not pass on/ });
+  await t.throwsAsync(openWay({ address: own, door: stranger }), { message: /refused a tunnel/ });
   const [, port] = door.address.split(':');
   t.is((await fetch(`http://${host}:${port}/outputs?deployment=shop`)).status, 403);
 });

@@ -17,6 +17,8 @@ test('services start after their dependencies, otherwise in file order', t => {
 
 test('startOrder rejects a dependency cycle and an unknown dependency', t => {
   const circle = [waiting('a', 'b'), waiting('b', 'c'), waiting('c', 'b')];
-  t.throws(() => startOrder(circle), { message: 'the services a, b, c, b form a dependency cycle' });
-  t.throws(() => startOrder([waiting('a', 'b')]), { message: /b, which is not there/ });
+  t.throws(() => startOrder(circle), {
+    message: 'the services a, b, c, b form a dependency cycle',
+  });
+  t.throws(() => startOrder([waiting('a', 'b')]), { message: /unknown service b/ });
 });

@@ -175,9 +175,9 @@ test('a lost file is reported as a missing range, but a dropped file is not', as
   const again = await openArchive(disk);
   t.deepEqual(again.missing, [{ firstSeq: 17, lastSeq: 24 }]);
   t.deepEqual(again.damagedFiles, ['entries-*-17-24-*.jrn']);
-  await t.throwsAsync(readFrom(again, 9), { message: /object 17 is missing/ });
+  await t.throwsAsync(readFrom(again, 9), { message: /journal entry 17 is missing/ });
   await t.throwsAsync(again.fill({ firstSeq: 17, lastSeq: 24 }, inOrder(batches(17, 3))), {
-    message: /did not come whole/,
+    message: /were not received completely/,
   });
   await again.fill({ firstSeq: 17, lastSeq: 24 }, inOrder(batches(17, 4)));
   t.deepEqual(await readFrom(again, 9), batches(9, 12));

@@ -92,7 +92,7 @@ test('losing every segment is reported instead of yielding a new, empty log', as
   const { recovered, shortfall, log } = await openLog(disk);
   await log.close();
   t.is(recovered.lastIndex, 0 as LogIndex);
-  t.regex(shortfall?.why ?? '', /it is missing/);
+  t.regex(shortfall?.why ?? '', /the file is missing/);
   t.is(shortfall?.heldBefore, 24);
 });
 
@@ -112,7 +112,9 @@ test('a corrupt log that peers cannot rebuild fails startup and is left untouche
     tailMaxBytes: 200,
     canRebuild: false,
   });
-  await t.throwsAsync(alone, { message: /in entry 2\. No majority.*put the file back.*recover/ });
+  await t.throwsAsync(alone, {
+    message: /in entry 2\. No majority.*restore the original file.*recover/,
+  });
   t.deepEqual(disk.paths(), before.paths());
   t.false(openMetadata(disk).isRecovering);
 });
@@ -144,7 +146,7 @@ test('a log that lost entries after the snapshot restarts from it and reports th
   disk.overwrite(holding, disk.content(holding).fill(0, 200, 300));
   const { recovered, shortfall, log } = await openLog(disk, undefined, 1e6, mark(1, 30, false));
   await log.close();
-  t.regex(shortfall?.why ?? '', /corrupt at byte \d+, in entry \d+/);
+  t.regex(shortfall?.why ?? '', /invalid record at byte \d+, in entry \d+/);
   t.deepEqual(recovered.base, mark(1, 30, false).position);
   t.is(recovered.lastIndex, 30 as LogIndex);
   t.false(disk.paths().includes(snapshot), 'the snapshot is renamed as fetched');

@@ -99,5 +99,5 @@ test('startup rejects metadata whose term is older than the log', async t => {
   t.is(again.recovered.lastIndex, 1 as LogIndex);
   await again.close();
   writeFileSync(join(path, 'metadata.json'), old);
-  await t.throwsAsync(open(), { message: /older than the log beside it \(term 0, .*term 3/ });
+  await t.throwsAsync(open(), { message: /older than the log \(term 0, .*term 3/ });
 });

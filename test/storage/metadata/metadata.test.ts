@@ -56,7 +56,7 @@ test('edited metadata and metadata without its checksum are rejected', t => {
   ];
   for (const document of changed) {
     const { message } = t.throws(() => open(diskWith(document))) ?? {};
-    t.regex(message ?? '', /metadata\.json is damaged .*put back the file.*member replace/);
+    t.regex(message ?? '', /metadata\.json is corrupt .*restore the original file.*member replace/);
   }
 });
 
@@ -76,7 +76,7 @@ test('update rejects an out-of-range term and leaves the metadata unchanged', t 
   const metadata = open(disk);
   metadata.beginIncarnation(0);
   t.throws(() => metadata.update({ term: (2 ** 60) as Term }), {
-    message: /would not be readable/,
+    message: /refusing to write an invalid/,
   });
   t.is(metadata.term, 4 as Term, 'the in-memory term is unchanged');
   t.is(open(disk).term, 4 as Term);

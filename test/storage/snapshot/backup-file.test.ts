@@ -59,10 +59,10 @@ test('the error for an invalid backup names the file and the cause', async t => 
   const disk = await sampleBackup(path);
   const whole = disk.content(path);
   for (const [content, message] of [
-    [whole.subarray(0, whole.length - 1), /^\/backup\/file is cut off$/],
-    [Buffer.concat([whole, whole]), /goes on behind its end, as if two files had been joined$/],
-    [Buffer.from('something else'), /^\/backup\/file is no backup$/],
-    [Buffer.alloc(0), /^\/backup\/file is no backup$/],
+    [whole.subarray(0, whole.length - 1), /^\/backup\/file is truncated$/],
+    [Buffer.concat([whole, whole]), /has extra data after the end of the backup$/],
+    [Buffer.from('something else'), /^\/backup\/file is not a backup$/],
+    [Buffer.alloc(0), /^\/backup\/file is not a backup$/],
   ] as const) {
     disk.overwrite(path, content);
     await t.throwsAsync(partsIn(disk), { instanceOf: DamagedFile, message });
@@ -74,14 +74,14 @@ test('writeBackup rejects items that do not match the header and leaves no file'
   const batches = sampleParts.filter(({ type }) => type === 'batch');
   const records = sampleParts.filter(({ type }) => type === 'record');
   for (const [parts, message] of [
-    [rest, /to have 2 keys, and has 0/],
-    [records, /to have the objects 5 to 10, and has none/],
-    [[...records, ...batches.slice(0, 1)], /to have the objects 5 to 10, and has 5 to 6/],
-    [[...records, ...batches.slice(1)], /to have the objects 5 to 10, and has 7 to 10/],
-    [[...records, ...sampleParts], /to have 2 keys, and has 4/],
+    [rest, /expected 2 keys, but found 0/],
+    [records, /expected journal entries 5 to 10, but found none/],
+    [[...records, ...batches.slice(0, 1)], /expected journal entries 5 to 10, but found 5 to 6/],
+    [[...records, ...batches.slice(1)], /expected journal entries 5 to 10, but found 7 to 10/],
+    [[...records, ...sampleParts], /expected 2 keys, but found 4/],
     [
       [...records, ...batches.filter((_, place) => place !== 1)],
-      /object 9 comes in the place of 7/,
+      /expected journal entry 7, but found 9/,
     ],
   ] as const) {
     const disk = new SimulatedDisk();
@@ -111,5 +111,5 @@ test('a format 1 backup is readable', async t => {
 
 test('a backup with a newer format version is rejected', async t => {
   const disk = await sampleBackup(path, { ...sampleHeader, formatVersion: 4 } as BackupHeader);
-  await t.throwsAsync(partsIn(disk), { message: /is of format version 4, and this program reads/ });
+  await t.throwsAsync(partsIn(disk), { message: /has format version 4, but this release reads/ });
 });

@@ -151,7 +151,8 @@ async function hostsOf({ instance, epoch }: Start): Promise<readonly (string | u
 async function look(name: string): Promise<Sight> {
   const wanted = ['deployment', name, '--ignore-not-found', '--output', 'json'];
   const text = (await kubectl(['get', ...wanted])).trim();
-  if (text === '') return { end: { isSuccess: false, message: 'the Kubernetes Deployment was deleted' } };
+  if (text === '')
+    return { end: { isSuccess: false, message: 'the Kubernetes Deployment was deleted' } };
   const { status } = deploymentShape.parse(JSON.parse(text));
   return {
     problem: status.availableReplicas > 0 ? '' : 'the Kubernetes Deployment is not available',

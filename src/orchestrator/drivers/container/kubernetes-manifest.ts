@@ -59,9 +59,12 @@ function containerOf(
   { node, images }: { readonly node: string; readonly images: readonly string[] },
 ): object {
   const { name, image = '', entrypoint, command, ports, mounts, files, after } = service;
-  if (!isImageAllowed(image, images)) throw new Error(`the image ${image} is not allowed on this server`);
+  if (!isImageAllowed(image, images))
+    throw new Error(`the image ${image} is not allowed on this server`);
   if (mounts.length + files.length + after.length > 0) {
-    throw new Error(`${name}: the Kubernetes driver does not support volumes, secrets, configs or depends_on`);
+    throw new Error(
+      `${name}: the Kubernetes driver does not support volumes, secrets, configs or depends_on`,
+    );
   }
   const { memoryMib, cpuMille, workingFolder, memoryFolders } = service;
   const limits = {

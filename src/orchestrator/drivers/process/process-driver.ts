@@ -44,8 +44,7 @@ export class ProcessDriver implements Driver {
   }
 
   async problem(): Promise<string | undefined> {
-    if (!existsSync('/proc/self/stat'))
-      return 'the process driver requires the /proc file system';
+    if (!existsSync('/proc/self/stat')) return 'the process driver requires the /proc file system';
     return this.#options.commands.length === 0 ? 'no command is allowed' : undefined;
   }
 
@@ -212,7 +211,8 @@ const addressesFor = (places: PlannedUnit['places']): Readonly<Record<string, st
 /** Creates the working directory, which must be inside the instance's home directory. */
 function folderIn(home: string, named = '.'): string {
   const folder = join(home, named);
-  if (relative(home, folder).startsWith('..')) throw new Error(`the working directory ${named} is outside the instance's directory`);
+  if (relative(home, folder).startsWith('..'))
+    throw new Error(`the working directory ${named} is outside the instance's directory`);
   mkdirSync(folder, { recursive: true, mode: 0o700 });
   return folder;
 }

@@ -4,12 +4,12 @@ import { sendSignal } from './process-table.ts';
 
 /**
  * Runs a program in its own process group, then kills the group. Resolves with the exit code, the
- * signal, or 'late' on timeout. A timeout of 0 means no limit.
+ * signal, or 'timeout' on timeout. A timeout of 0 means no limit.
  */
 export async function runInGroup(
   [program = '', ...args]: readonly string[],
   { timeoutMs, ...options }: SpawnOptions & { readonly timeoutMs: number },
-): Promise<number | NodeJS.Signals | 'late'> {
+): Promise<number | NodeJS.Signals | 'timeout'> {
   const child = spawn(program, args, { ...options, detached: true, stdio: 'ignore' });
   let isLate = false;
   const end = (): void => {
@@ -22,7 +22,7 @@ export async function runInGroup(
   const timer = timeoutMs === 0 ? undefined : setTimeout(giveUp, timeoutMs);
   try {
     const [code, signal] = (await once(child, 'exit')) as [number | null, NodeJS.Signals];
-    return isLate ? 'late' : (code ?? signal);
+    return isLate ? 'timeout' : (code ?? signal);
   } finally {
     clearTimeout(timer);
     end();

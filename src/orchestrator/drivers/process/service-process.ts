@@ -123,7 +123,7 @@ async function runCheck({ pid, health, environment }: ProcessRecord): Promise<st
   const options = { cwd: `/proc/${pid}/cwd`, env, timeoutMs };
   const how = await runInGroup(command, options).catch(({ code }: NodeJS.ErrnoException) => code);
   if (how === 0) return '';
-  return how === 'late'
+  return how === 'timeout'
     ? `health check timed out after ${timeoutMs} ms`
     : `health check failed (${how})`;
 }

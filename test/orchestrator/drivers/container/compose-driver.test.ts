@@ -196,14 +196,17 @@ test.serial('an instance ends when Kubernetes replaces its pod', async t => {
   t.deepEqual(await driver.found(), []);
 });
 
-test.serial('the Kubernetes driver is unavailable without kubectl or a reachable cluster', async t => {
-  const { home } = fakeProgram(t, 'kubectl', 'echo "connection refused" >&2; exit 1');
-  const driver = new KubernetesDriver({ home, images: ['nginx'] });
-  t.is(await driver.problem(), 'kubectl: connection refused');
-  const path = process.env['PATH'];
-  process.env['PATH'] = '/nowhere';
-  t.teardown(() => {
-    process.env['PATH'] = path;
-  });
-  t.regex((await driver.problem()) ?? '', /^kubectl: .*ENOENT/);
-});
+test.serial(
+  'the Kubernetes driver is unavailable without kubectl or a reachable cluster',
+  async t => {
+    const { home } = fakeProgram(t, 'kubectl', 'echo "connection refused" >&2; exit 1');
+    const driver = new KubernetesDriver({ home, images: ['nginx'] });
+    t.is(await driver.problem(), 'kubectl: connection refused');
+    const path = process.env['PATH'];
+    process.env['PATH'] = '/nowhere';
+    t.teardown(() => {
+      process.env['PATH'] = path;
+    });
+    t.regex((await driver.problem()) ?? '', /^kubectl: .*ENOENT/);
+  },
+);

@@ -83,7 +83,7 @@ test('the Kubernetes manifest maps service settings and rejects a non-numeric us
     },
     securityContext: { runAsUser: 1000, runAsGroup: 100 },
   });
-  t.throws(() => manifestFor({ user: 'www' }), { message: /knows users by their numbers/ });
+  t.throws(() => manifestFor({ user: 'www' }), { message: /requires a numeric user ID/ });
 });
 
 test('an allow-list entry matches one image tag, or all tags if it has none', t => {
@@ -116,16 +116,16 @@ test('only listed host paths are allowed, not paths inside them', t => {
   t.is(look('open'), at('open'));
   t.is(look('link'), at('key'));
   for (const path of ['key', 'open/release', 'open/../key']) {
-    t.throws(() => look(path), { message: /is not allowed here$/ }, path);
+    t.throws(() => look(path), { message: /is not allowed on this server$/ }, path);
   }
-  t.throws(() => look('nothing'), { message: /is not on this server$/ });
+  t.throws(() => look('nothing'), { message: /does not exist on this server$/ });
   t.throws(() => look('engine'), { message: /leads to the socket of a container engine$/ });
   t.throws(() => look('open/file'), { message: /open, which services may change$/ });
   t.throws(() => look('current'), { message: /open, which services may change$/ });
   // A service that mounts `open` plants a symlink, which would expose the entire host to the next.
   rmdirSync(at('open/release'));
   symlinkSync('/', at('open/release'));
-  t.throws(() => look('open/release'), { message: /is not allowed here$/ });
+  t.throws(() => look('open/release'), { message: /is not allowed on this server$/ });
   t.throws(() => look('current'), { message: /which services may change$/ });
 });
 

@@ -8,7 +8,6 @@ import type { ContainerEngine } from '../../../../src/orchestrator/drivers/conta
 import { ServiceContainer } from '../../../../src/orchestrator/drivers/container/service-container.ts';
 import { serviceWorkShape } from '../../../../src/orchestrator/spec/unit-spec.ts';
 
-
 test('container output is dropped on a full disk without crashing the agent', async t => {
   const folder = mkdtempSync(join(tmpdir(), 'gossip-raft-'));
   t.teardown(() => rmSync(folder, { recursive: true }));

@@ -122,7 +122,7 @@ test('a service that exceeds its memory limit is killed with an explanation', as
   const { start } = driverIn(t);
   const eats = 'const all = []; setInterval(() => all.push(Buffer.alloc(1e7, 1)), 50);';
   const { ended } = await start('one', { command: [node, '-e', eats], memoryMib: 150 });
-  t.regex((await ended).message, /^killed: it had taken \d+ MiB of memory, and may take 150/);
+  t.regex((await ended).message, /^killed: used \d+ MiB of memory, the limit is 150/);
 });
 
 test('a failed start leaks no file descriptor', async t => {
@@ -203,8 +203,12 @@ test('the exit result contains the exit code and the last log lines', async t =>
 
 test('a disallowed or missing command is not started', async t => {
   const { start, driver, open } = driverIn(t, ['/usr/bin/env', '/nowhere/nothing']);
-  await t.throwsAsync(start('five', { command: [node] }), { message: /is not allowed here/ });
-  await t.throwsAsync(start('six', { command: ['../env'] }), { message: /is not allowed here/ });
+  await t.throwsAsync(start('five', { command: [node] }), {
+    message: /is not allowed on this server/,
+  });
+  await t.throwsAsync(start('six', { command: ['../env'] }), {
+    message: /is not allowed on this server/,
+  });
   await t.throwsAsync(start('seven', { command: ['/nowhere/nothing'] }), { message: /ENOENT/ });
   t.like(await (await start('eight', { command: ['env'] })).ended, { isSuccess: true });
   t.is(await driver.problem(), undefined);
@@ -278,9 +282,12 @@ test('a unit ends when one of its services exits or fails to start', async t => 
   ]);
   t.is(await stopped.check(), undefined);
   stopped.stop();
-  t.regex((await stopped.ended).message, /^it was ended before all of it had started/);
+  t.regex(
+    (await stopped.ended).message,
+    /^the instance was stopped before all its services had started/,
+  );
   const outside = startAll('fourteen', [{ ...web, workingFolder: '../eleven' }]);
-  await t.throwsAsync(outside, { message: /is not in its folder/ });
+  await t.throwsAsync(outside, { message: /is outside the instance's directory/ });
   t.deepEqual(await open().found(), []);
 });
 

@@ -40,7 +40,7 @@ test('processes started with the HOME of an older version are found', async t =>
   const env = { HOME: join(tmpdir(), 'one'), SERVICE_EPOCH: '7', SERVICE_NAME: 'web' };
   const pid = run(t, 'exec sleep 60', env);
   const found = (epoch: number) => straysOf(recordOf({ epoch }), tmpdir());
-  await until('it', () => found(7).length === 1);
+  await until('the process is found', () => found(7).length === 1);
   t.deepEqual(found(7), [pid]);
   t.deepEqual(found(8), []);
 });
