@@ -22,7 +22,7 @@ export const backupMutants: readonly Mutant[] = [
   mutant(
     'a journal read skips a missing archive file',
     inFile(reader, 'demandNext(batch, next, { from, throughSeq });', ''),
-    inFile(archive, 'if (file.firstSeq > next) throw', 'if (!file) throw'),
+    inFile(archive, 'if (file.firstSeq > next)', 'if (!file)'),
   ),
   mutant(
     'lost archive files are treated as deleted by retention',

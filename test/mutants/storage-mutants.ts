@@ -169,7 +169,7 @@ export const storageMutants: readonly Mutant[] = [
   ),
   mutant(
     'a gap between archive files is ignored',
-    inFile(archive, 'if (file.firstSeq > next) throw', 'if (file.firstSeq < next) throw'),
+    inFile(archive, 'if (file.firstSeq > next)', 'if (file.firstSeq < next)'),
   ),
   mutant(
     'an archive file truncated at a frame boundary is accepted',

@@ -24,5 +24,5 @@ export const filledIn = (text: string, place: () => string): string =>
       })
     : text;
 
-const unclear = `expected a variable such as \${NAME:-default}, without nested braces; escape $ as $$`;
+const unclear = `expected a variable such as \${NAME:-default}, without nesting; escape $ as $$`;
 const unclearHint = 'Replace the variable with its value. Use $$ for a literal dollar sign.';

@@ -4,7 +4,7 @@ import { nameMaxBytes } from '../../machines/services/unit.ts';
 
 /* Rules that both the Compose parser and the server's command validation enforce. */
 
-const nameRule = `expected a name of letters, digits, "-", "_" and ".", at most ${nameMaxBytes} bytes long`;
+const nameRule = `expected a name of letters, digits, "-", "_" and ".", up to ${nameMaxBytes} bytes`;
 
 /** A deployment, service, network or volume name, safe as a container, host or file name. */
 export const composeName = z

@@ -32,9 +32,8 @@ export type Retention = {
 };
 
 /**
- * Stores the journal entries that have been compacted out of a server's log. A separate manifest
- * records the expected range, so a missing or corrupt file shows up as a gap and its sequence
- * numbers are never reassigned.
+ * Stores journal entries compacted out of the log. A manifest records the expected range, so a lost
+ * or corrupt file shows up as a gap and its sequence numbers are never reassigned.
  */
 export class JournalArchive {
   readonly #fileSystem: FileSystem;
@@ -200,9 +199,7 @@ export class JournalArchive {
     this.#throughIndex = Math.max(this.#throughIndex, throughIndex);
   }
 
-  /**
-   * Protects entries from `fromSeq` onward from retention until the returned function is called.
-   */
+  /** Protects entries from `fromSeq` on from retention until the returned function is called. */
   hold(fromSeq: number): () => void {
     const hold = { fromSeq };
     this.#holds.add(hold);
@@ -283,10 +280,7 @@ export class JournalArchive {
     }
   }
 
-  /**
-   * Yields batches from the one containing `fromSeq` to the end of the archive. Throws a
-   * CorruptFileError at the first missing entry.
-   */
+  /** Yields batches from the one containing `fromSeq` on. Throws a CorruptFileError at a gap. */
   async *read(fromSeq: number): AsyncGenerator<ArchivedBatch> {
     let next = Math.max(fromSeq, this.#floor.firstSeq);
     for (const file of [...this.#files]) {
@@ -303,10 +297,7 @@ export class JournalArchive {
       throw new DamagedFile(`the file with journal entry ${next} is missing`);
   }
 
-  /**
-   * Yields a file's batches. If it is corrupt or missing, records that and throws a
-   * CorruptFileError.
-   */
+  /** Yields a file's batches. A corrupt or missing file is recorded, and the read throws. */
   async *readFile(
     file: ArchiveFile,
     fileSystem: Pick<FileSystem, 'openToRead'> = this.#fileSystem,

@@ -24,9 +24,7 @@ import {
 
 /** Idle time after which the log writes a durability mark, without syncing it. */
 const markDelayMs = 100;
-/**
- * Retry interval on a full disk. The log fails instead if its backlog exceeds `backlogMaxBytes`.
- */
+/** Retry interval on a full disk. The log fails if its backlog exceeds `backlogMaxBytes`. */
 const roomRetryMs = 500;
 const waitingMaxBytes = 256 * mebibyte;
 
@@ -46,11 +44,9 @@ type Work =
   | { readonly type: 'reset'; readonly baseIndex: number; readonly logGeneration: number };
 
 /**
- * The on-disk Raft log: segment files of checksummed records, written with group commit.
- *
- * One durable write is in flight at a time. Entries appended meanwhile join the next group, so many
- * small appends share one sync. A truncation is made durable before any later entry is written, so
- * removed entries can never reappear.
+ * The on-disk Raft log: segment files of checksummed records, written with group commit. One write
+ * is in flight at a time; entries appended meanwhile share the next sync. A truncation is made
+ * durable before any later entry is written, so removed entries can never reappear.
  */
 export class WriteAheadLog implements LogStore {
   readonly #options: WriteAheadLogOptions;
@@ -66,7 +62,7 @@ export class WriteAheadLog implements LogStore {
   #syncCount = 0;
   /** Base index of the latest reset. Older segments may remain until the reset reaches the disk. */
   #resetIndex = 0;
-  /** Incremented at the start and end of each truncation or reset, to detect races with a scan. */
+  /** Incremented before and after each truncation or reset, to detect races with a scan. */
   #cutCount = 0;
   /** Resolves when all in-flight file reads have finished. */
   #reading: Promise<unknown> = Promise.resolve();
@@ -102,9 +98,7 @@ export class WriteAheadLog implements LogStore {
     return this.#tail.lastIndex as LogIndex;
   }
 
-  /**
-   * Number of syncs since the log was opened, which shows how well group commit batches appends.
-   */
+  /** Number of syncs since opening, which shows how well group commit batches appends. */
   get syncCount(): number {
     return this.#syncCount;
   }
@@ -159,9 +153,8 @@ export class WriteAheadLog implements LogStore {
   }
 
   /**
-   * Removes the segments whose entries all precede `index`. Returns the first remaining index,
-   * which becomes the log's base: callers must no longer read at or before it. Returns undefined if
-   * nothing was removed.
+   * Removes segments that end before `index`. Returns the first remaining index, or undefined if
+   * nothing was removed. Callers must no longer read at or before the returned index.
    */
   async compact(index: LogIndex): Promise<LogIndex | undefined> {
     const { fileSystem, directory } = this.#options;
@@ -231,9 +224,7 @@ export class WriteAheadLog implements LogStore {
     for (const { file } of this.#segments) await file.close();
   }
 
-  /**
-   * Records the durable index for the next start. A failure only makes loss detection less precise.
-   */
+  /** Records the durable index for the next start. A failure only weakens loss detection. */
   async #settleDown(): Promise<void> {
     await this.#writeMark();
     this.#floor.held(this.#durableIndex);
@@ -317,10 +308,7 @@ export class WriteAheadLog implements LogStore {
     if (this.#isSettled) this.#tail.release(this.#durableIndex);
   }
 
-  /**
-   * Returns the current segment, or creates a new one if it is full. The full one is already
-   * durable.
-   */
+  /** Returns the current segment, or a new one if it is full and therefore already durable. */
   async #segmentFor(index: number): Promise<Segment> {
     const current = this.#segments.at(-1);
     if (current !== undefined && current.endOffset < this.#options.segmentMaxBytes) return current;
