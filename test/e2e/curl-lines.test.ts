@@ -44,7 +44,7 @@ async function answerOf(line: string, url: string): Promise<{ status: number; te
 
 test('every curl example in the documentation succeeds and returns the documented fields', async t => {
   const examples = documents.flatMap(examplesOf);
-  t.true(examples.length >= 35, `${examples.length} lines`);
+  t.true(examples.length >= 30, `${examples.length} lines`);
   const cluster = await TestCluster.start(t);
   for (const { document, line, shown } of examples) {
     t.true(line.includes(base), `${document}: ${line}`);

@@ -46,7 +46,7 @@ function grouped(rows: readonly Row[], is: KeyFate['is']): string[] {
 
 const tableOf = (rows: readonly Row[]): string =>
   [
-    '| | keys | |',
+    '| Support | Keys | Notes |',
     '|---|---|---|',
     ...(['supported', 'ignored', 'refused'] as const).flatMap(is => grouped(rows, is)),
   ].join('\n');
